@@ -522,22 +522,32 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     }
 }
 
+/// The prefixes of the IDs in [`short_names`].
+const CLIENT_ID: &str = "r";
+const OPERATOR_ID: &str = "admin-";
+
 /// Abbreviates the request IDs in `text`. `r4.3` is the third attempt or pause of client 4. `admin-3`
 /// is the third request of the operator, whose IDs have the highest bit set.
 pub fn short_names(text: &str) -> String {
     let short = |word: &str| {
-        let digits = word.strip_prefix('r')?;
+        let digits = word.strip_prefix(CLIENT_ID)?;
         let end = digits.find(|it: char| !it.is_ascii_digit()).unwrap_or(digits.len());
         let (number, rest) = digits.split_at(end);
         let id: u64 = number.parse().ok().filter(|id| *id >= 1 << 40)?;
         let attempt = id & ((1 << 40) - 1);
         Some(match id >> 63 {
-            1 => format!("admin-{attempt}{rest}"),
-            _ => format!("r{}.{attempt}{rest}", id >> 40),
+            1 => format!("{OPERATOR_ID}{attempt}{rest}"),
+            _ => format!("{CLIENT_ID}{}.{attempt}{rest}", id >> 40),
         })
     };
     let words = text.split(' ').map(|word| short(word).unwrap_or_else(|| word.to_owned()));
     words.collect::<Vec<_>>().join(" ")
+}
+
+/// Whether the word is a request ID such as `r7:`, `r4.3:` or `admin-3:`.
+pub(crate) fn is_request_id(word: &str) -> bool {
+    let number = word.strip_prefix(OPERATOR_ID).or_else(|| word.strip_prefix(CLIENT_ID));
+    number.is_some_and(|number| number.starts_with(|first: char| first.is_ascii_digit()))
 }
 
 /// A random node.

@@ -7,6 +7,7 @@ pub mod case;
 pub mod clients;
 pub mod commands;
 pub mod disks;
+pub mod evidence;
 pub mod limits;
 pub mod linearizable;
 pub mod log_bound;

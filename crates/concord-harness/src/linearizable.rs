@@ -4,12 +4,12 @@
 use consistency::history::{Operation, OperationId, ProcessId, Recorder};
 use consistency::linearizable::replay;
 use consistency::model::{KeyValue, KvInput, KvOutput, Object, ObjectInput, ObjectOutput};
-use consistency::report::describe;
 use consistency::{History, Limits, Value, Verdict};
 use simulator::{Outcome, Violation};
 use transport::Time;
 
 use super::case::Case;
+use super::evidence::Evidence;
 use super::situations::Situations;
 use super::system::SeedRun;
 use super::tally::Tally;
@@ -116,7 +116,7 @@ fn misuse(error: &consistency::Error) -> Violation {
 }
 
 /// Checks the history, and verifies the certificate. Returns the operations behind a violation.
-fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<String> {
+fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<Evidence> {
     let verdict = search(model, history);
     let mut evidence = Vec::new();
     match verdict {
@@ -129,14 +129,11 @@ fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<
         Verdict::Violated(violation) => {
             let operations = violation.operations.iter();
             let operations = operations.filter_map(|&OperationId(index)| history.get(index));
-            evidence.extend(operations.map(|operation| {
-                let at_ms = operation.call.time_ns.unwrap_or(0) / 1_000_000;
-                format!("at {at_ms} ms {}", describe(model, operation))
-            }));
+            evidence.extend(operations.map(|operation| Evidence::of(model, operation)));
             let detail = format!(
                 "the history of key {} is not linearizable: {}",
                 violation.key.unwrap_or_default(),
-                evidence.join("; "),
+                Evidence::join(&evidence),
             );
             outcome.violation = Some(Violation::new("linearizability", detail));
         }

@@ -3,8 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use simulator::diagram::space_time::SpaceTime;
+use simulator::diagram::space_time::{Line, LineKind, SpaceTime};
+use transport::phrases::{COMMITS, ROUND};
 
+use super::clients::is_request_id;
 use super::system::SeedRun;
 
 /// The maximum number of lines. The middle of a longer timeline is omitted.
@@ -23,9 +25,8 @@ const DETAILS_BEGIN: &str =
 
 /// The timeline of a recorded run.
 pub fn outline(run: &SeedRun) -> Vec<String> {
-    let text = run.diagram.as_ref().map(SpaceTime::text).unwrap_or_default();
-    let all: Vec<&str> = text.lines().collect();
-    let calls_ms = calls_ms(run);
+    let all = run.diagram.as_ref().map(SpaceTime::lines).unwrap_or_default();
+    let calls_ms: Vec<u64> = run.calls_ms().collect();
     let mut lines = if calls_ms.is_empty() {
         fold(&without_early_details(&all))
     } else {
@@ -45,17 +46,16 @@ pub fn final_states(run: &SeedRun) -> Vec<String> {
     run.diagram.iter().flat_map(SpaceTime::last_states).collect()
 }
 
-/// The words of a line after its time and unit.
-fn words(line: &str) -> impl Iterator<Item = &str> {
-    line.split_whitespace().skip(2)
+fn is_message(line: &Line<'_>) -> bool {
+    line.kind == LineKind::Message
 }
 
-fn is_message(line: &str) -> bool {
-    matches!(words(line).nth(1), Some("->" | "-x"))
+fn is_commit(line: &Line<'_>) -> bool {
+    matches!(line.kind, LineKind::Output(text) if text.starts_with(COMMITS))
 }
 
 /// Drops the messages and commits that precede the last [`MESSAGES_MAX`] different messages.
-fn without_early_details<'a>(lines: &[&'a str]) -> Vec<&'a str> {
+fn without_early_details<'a>(lines: &[Line<'a>]) -> Vec<Line<'a>> {
     let mut messages = BTreeSet::<Vec<&str>>::new();
     let last_omitted = lines.iter().rposition(|line| {
         is_message(line) && messages.insert(pattern(line)) && messages.len() > MESSAGES_MAX
@@ -65,57 +65,52 @@ fn without_early_details<'a>(lines: &[&'a str]) -> Vec<&'a str> {
     };
 
     let (early, late) = lines.split_at(last_omitted + 1);
-    let early =
-        early.iter().filter(|line| !is_message(line) && words(line).nth(1) != Some("commits"));
-    early.chain([&DETAILS_BEGIN]).chain(late).copied().collect()
-}
-
-/// The times at which the operations of a counterexample were called.
-pub(crate) fn calls_ms(run: &SeedRun) -> Vec<u64> {
-    let time = |line: &String| line.strip_prefix("at ")?.split(' ').next()?.parse().ok();
-    run.evidence.iter().filter_map(time).collect()
+    let early = early.iter().filter(|line| !is_message(line) && !is_commit(line));
+    early.chain([&Line::remark(DETAILS_BEGIN)]).chain(late).cloned().collect()
 }
 
 /// Keeps only the messages that follow these times. A history is checked after its run, so the last
 /// messages have nothing to do with its violation.
-fn with_details_after<'a>(times_ms: &[u64], lines: &[&'a str]) -> Vec<&'a str> {
+fn with_details_after<'a>(times_ms: &[u64], lines: &[Line<'a>]) -> Vec<Line<'a>> {
     let mut times_reached = 0;
     let mut messages_left = 0;
-    let mut kept = vec![DETAILS_OF_EVIDENCE];
-    for &line in lines {
-        let now_ms = line.trim_start().split(['.', ' ']).next().and_then(|ms| ms.parse().ok());
-        let reached = times_ms.iter().filter(|time_ms| Some(**time_ms) <= now_ms).count();
+    let mut kept = vec![Line::remark(DETAILS_OF_EVIDENCE)];
+    for line in lines {
+        let now_ms = line.at_ns / 1_000_000;
+        let reached = times_ms.iter().filter(|time_ms| **time_ms <= now_ms).count();
         if reached > times_reached {
             times_reached = reached;
             messages_left = MESSAGES_MAX / 2;
         }
 
         if !is_message(line) {
-            kept.push(line);
+            kept.push(line.clone());
         } else if messages_left > 0 {
             messages_left -= 1;
-            kept.push(line);
+            kept.push(line.clone());
         }
     }
     kept
 }
 
 /// The words of a line, without the IDs and heartbeat rounds that differ in each repetition.
-fn pattern(line: &str) -> Vec<&str> {
-    words(line).filter(|word| !is_request_id(word) && !word.starts_with("round=")).collect()
+fn pattern<'a>(line: &'a Line<'_>) -> Vec<&'a str> {
+    let words = line.text.split_whitespace();
+    words.filter(|word| !is_request_id(word) && !word.starts_with(ROUND)).collect()
 }
 
 /// Replaces each run of lines that only repeat earlier ones with a count.
-fn fold(lines: &[&str]) -> Vec<String> {
+fn fold(lines: &[Line<'_>]) -> Vec<String> {
     let (lines, final_lines) = lines.split_at(lines.len().saturating_sub(FINAL_LINES));
 
     let mut counts = BTreeMap::<Vec<&str>, usize>::new();
     let mut marked = Vec::new();
-    for &line in lines {
+    for line in lines {
         let pattern = pattern(line);
+        let has_request = line.text.split_whitespace().any(is_request_id);
 
         // After a new fault or membership, the same request may have another meaning.
-        if !words(line).any(is_request_id) && !is_message(line) && !counts.contains_key(&pattern) {
+        if !has_request && !is_message(line) && !counts.contains_key(&pattern) {
             counts.clear();
         }
         let count = counts.entry(pattern).or_default();
@@ -126,55 +121,75 @@ fn fold(lines: &[&str]) -> Vec<String> {
     let mut folded = Vec::new();
     for run in marked.chunk_by(|(first, _), (second, _)| *first && *second) {
         folded.push(match run {
-            [(_, line)] => (*line).to_owned(),
+            [(_, line)] => line.to_string(),
             _ => format!("{:16}... {} repetitions of earlier lines ...", "", run.len()),
         });
     }
-    folded.extend(final_lines.iter().map(|&line| line.to_owned()));
+    folded.extend(final_lines.iter().map(Line::to_string));
     folded
-}
-
-/// Whether the word is a request ID such as `r7:`, `r4.3:` or `admin-3:`.
-fn is_request_id(word: &str) -> bool {
-    let number = word.strip_prefix("admin-").or_else(|| word.strip_prefix('r'));
-    number.is_some_and(|number| number.starts_with(|first: char| first.is_ascii_digit()))
 }
 
 #[cfg(test)]
 mod tests {
+    use simulator::diagram::space_time::NodeState;
+
     use super::*;
+
+    const MS: u64 = 1_000_000;
+
+    fn two_nodes() -> SpaceTime {
+        SpaceTime::new("a run", ["n0", "n1"])
+    }
+
+    fn deliver(run: &mut SpaceTime, at_ns: u64, text: &str) {
+        run.received(at_ns, (0, 1), run.point(at_ns), text);
+    }
+
+    fn printed(lines: &[Line<'_>]) -> Vec<String> {
+        lines.iter().map(Line::to_string).collect()
+    }
 
     #[test]
     fn role_changes_and_last_messages_are_kept() {
-        let mut lines: Vec<_> = (0..50).map(|it| format!("{it} ms  n0 -> n1 Ping {it}")).collect();
-        lines.insert(3, "3 ms  n0 is the leader in term 1".to_owned());
+        let mut run = two_nodes();
+        run.state(0, 0, NodeState { role: "a candidate".into(), ..NodeState::default() });
+        run.told(0, 0, format!("{COMMITS} 1"));
+        (0..50).for_each(|number| deliver(&mut run, MS, &format!("Ping {number}")));
         // Heartbeats must not displace the messages before them.
-        lines.extend(vec![lines[50].clone(); 100]);
+        (0..100).for_each(|round| deliver(&mut run, MS, &format!("Ping 49 {ROUND}{round}")));
 
-        let kept = without_early_details(&lines.iter().map(String::as_str).collect::<Vec<_>>());
-        assert_eq!(kept[..2], [lines[3].as_str(), DETAILS_BEGIN]);
-        assert_eq!(kept[2..], lines[11..]);
+        let lines = printed(&run.lines());
+        let kept = printed(&without_early_details(&run.lines()));
+        assert_eq!(kept[..2], [lines[0].as_str(), DETAILS_BEGIN]);
+        assert_eq!(kept[2..], lines[12..]);
     }
 
     #[test]
     fn messages_after_counterexample_calls_are_kept() {
-        let lines: Vec<_> = (0..99).map(|it| format!("  {it}.500 ms  n0 -> n1 Ping")).collect();
-        let kept =
-            with_details_after(&[50, 5], &lines.iter().map(String::as_str).collect::<Vec<_>>());
+        let mut run = two_nodes();
+        (0..99).for_each(|at_ms| deliver(&mut run, at_ms * MS + MS / 2, "Ping"));
+
+        let lines = printed(&run.lines());
+        let kept = printed(&with_details_after(&[50, 5], &run.lines()));
         assert_eq!(kept[1..], [&lines[5..25], &lines[50..70]].concat());
     }
 
     #[test]
     fn retries_are_folded_around_other_events() {
-        let retries = (0..50).flat_map(|attempt| {
-            let request = format!("{attempt} ms  n1 request r1.{attempt}: get k0");
-            [request, format!("{attempt} ms  n1 rejects r1.{attempt}: not the leader")]
-        });
-        let mut lines: Vec<String> = retries.collect();
-        lines.insert(60, "30 ms  n0 crashes".to_owned());
-        lines.insert(20, "10 ms  n0 request admin-1: change membership to 0 1".to_owned());
+        let mut run = two_nodes();
+        for attempt in 0..50 {
+            let at_ns = attempt * MS;
+            match attempt {
+                10 => run.requested(at_ns, 0, "admin-1: change membership to 0 1"),
+                30 => run.note(at_ns, "n0 crashes"),
+                _ => {}
+            }
+            run.requested(at_ns, 1, format!("r1.{attempt}: get k0"));
+            run.told(at_ns, 1, format!("rejects r1.{attempt}: not the leader"));
+        }
 
-        let folded = fold(&lines.iter().map(String::as_str).collect::<Vec<_>>());
+        let lines = printed(&run.lines());
+        let folded = fold(&run.lines());
         assert_eq!(folded[..4], lines[..4]);
         assert!(folded[4].contains("16 repetitions"), "{folded:#?}");
         assert_eq!(folded[5], lines[20]);

@@ -17,10 +17,12 @@ use simulator::{
     Workload,
 };
 use transport::environment::Choose;
+use transport::phrases::LEADER;
 use transport::{Describe, Effect, NodeId, Process, Recover};
 
 use super::case::{Case, Faults, Setup, nanos};
 use super::clients::short_names;
+use super::evidence::Evidence;
 use super::situations::Situations;
 use super::tally::Tally;
 
@@ -157,8 +159,8 @@ pub struct SeedRun {
     pub tally: Tally,
     /// Coverage counters.
     pub situations: Situations,
-    /// The operations behind a violation, as text.
-    pub evidence: Vec<String>,
+    /// The operations behind a violation.
+    pub evidence: Vec<Evidence>,
     /// Builds the client history for `concord check`, if the protocol has one.
     pub history: Option<WriteHistory>,
     /// The operations that violate the model which the protocol gives up by design, as text.
@@ -179,6 +181,11 @@ impl SeedRun {
             given_up: None,
             diagram: None,
         }
+    }
+
+    /// The times at which the operations of a counterexample were called.
+    pub(crate) fn calls_ms(&self) -> impl Iterator<Item = u64> {
+        self.evidence.iter().filter_map(|line| line.call_ms)
     }
 }
 
@@ -300,7 +307,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
 
 /// Opens the report of a violated history at the first response after its last relevant call.
 fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
-    if let Some(call_ms) = crate::outline::calls_ms(run).into_iter().max()
+    if let Some(call_ms) = run.calls_ms().max()
         && let Some(event) = diagram
             .find(None, &|event| event.at_ns() / 1_000_000 >= call_ms && is_response(event.text()))
     {
@@ -311,7 +318,7 @@ fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
 /// Skips the idle start of a run: opens its report at the first election, or else at the first
 /// message.
 fn open_at_first_activity(diagram: &mut SpaceTime) {
-    let election = diagram.find(None, &|event| event.text().starts_with("is the leader"));
+    let election = diagram.find(None, &|event| event.new_role() == Some(LEADER));
     if let Some(event) = election.or_else(|| diagram.find(None, &|event| event.sender().is_some()))
     {
         diagram.open_at(event);

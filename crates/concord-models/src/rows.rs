@@ -5,6 +5,7 @@ use paxos_core::{Ballot, Paxos};
 use raft_core::{Command, Index, Raft};
 use simulator::diagram::space_time::{Cell, Row};
 use transport::Bytes;
+use transport::phrases::{REJECTS, RESPONSE};
 
 /// The number of newest log entries that are shown.
 const ENTRIES_MAX: u64 = 24;
@@ -16,7 +17,7 @@ const BYTES_MAX: usize = 12;
 
 /// Whether the event text describes a response, which is drawn in the client lane.
 pub fn is_response(text: &str) -> bool {
-    ["response ", "rejects "].iter().any(|verb| text.starts_with(verb))
+    matches!(text.split_once(' '), Some((RESPONSE | REJECTS, _)))
 }
 
 /// The log, with a box for each entry in the colour of its term. `name` labels a command.

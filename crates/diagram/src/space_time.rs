@@ -11,11 +11,14 @@
 mod data;
 mod guide;
 mod html;
+mod line;
 mod row;
 mod svg;
 mod text;
 
 pub use guide::{Event, EventId};
+#[doc(hidden)]
+pub use line::{Line, LineKind};
 pub use row::{Cell, Row};
 pub use svg::Excerpt;
 

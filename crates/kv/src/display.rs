@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::String;
 
 use raft_core::Raft;
+use transport::phrases::{REJECTS, RESPONSE};
 use transport::{Bytes, Describe, Summary};
 
 use crate::{Ask, Command, Event, Kv, Operation, Reply, Request};
@@ -26,11 +27,13 @@ impl Describe for Kv {
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("response {id}: {}", reply_text(reply)),
-            Event::Rejected { id, rejection } => format!("rejects {id}: {rejection}"),
-            Event::Refused { request, refusal, .. } => format!("rejects {}: {refusal}", request.id),
-            Event::Lost { id } => format!("response {id}: not executed"),
-            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Done { id, reply } => format!("{RESPONSE} {id}: {}", reply_text(reply)),
+            Event::Rejected { id, rejection } => format!("{REJECTS} {id}: {rejection}"),
+            Event::Refused { request, refusal, .. } => {
+                format!("{REJECTS} {}: {refusal}", request.id)
+            }
+            Event::Lost { id } => format!("{RESPONSE} {id}: not executed"),
+            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } => return None,
         })

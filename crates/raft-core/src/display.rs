@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::fmt::Write as _;
 
 use quorum::QuorumSystem;
+use transport::phrases::{COMMITS, LEADER, REJECTS, RESPONSE, ROUND};
 use transport::{Describe, NodeId, Summary};
 
 use crate::parts::{AppendResult, Entries};
@@ -56,25 +57,25 @@ impl<T: Command> Describe for Raft<T> {
     fn event(event: &Event<T>) -> Option<String> {
         Some(match event {
             Event::Committed(batch) if batch.first() == batch.last() => {
-                format!("commits {}", batch.first())
+                format!("{COMMITS} {}", batch.first())
             }
-            Event::Committed(batch) => format!("commits {}..{}", batch.first(), batch.last()),
+            Event::Committed(batch) => format!("{COMMITS} {}..{}", batch.first(), batch.last()),
             Event::Proposed { id, outcome } => match outcome {
                 Outcome::Committed { index: Index(index), .. } => {
-                    format!("response {id}: committed at {index}")
+                    format!("{RESPONSE} {id}: committed at {index}")
                 }
-                Outcome::Lost { term } => format!("response {id}: lost to {term}"),
-                Outcome::Unknown { .. } => format!("response {id}: unknown"),
+                Outcome::Lost { term } => format!("{RESPONSE} {id}: lost to {term}"),
+                Outcome::Unknown { .. } => format!("{RESPONSE} {id}: unknown"),
             },
-            Event::Readable { id, index } => format!("response {id}: readable at {index}"),
+            Event::Readable { id, index } => format!("{RESPONSE} {id}: readable at {index}"),
             Event::Refused { request, refusal, .. } => {
-                format!("rejects {}: {refusal}", request.id())
+                format!("{REJECTS} {}: {refusal}", request.id())
             }
             Event::Restore { position, is_last: true, .. } => {
                 format!("restores the snapshot at {position}")
             }
-            Event::Snapshotted { id } => format!("response {id}: stored"),
-            Event::Transferred { id } => format!("response {id}: transferred"),
+            Event::Snapshotted { id } => format!("{RESPONSE} {id}: stored"),
+            Event::Transferred { id } => format!("{RESPONSE} {id}: transferred"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } | Event::Restore { .. } => return None,
         })
@@ -85,7 +86,7 @@ impl<T: Command> Describe for Raft<T> {
             Role::Follower => ("a follower", 0),
             Role::PreCandidate => ("a pre-candidate", 1),
             Role::Candidate => ("a candidate", 2),
-            Role::Leader => ("the leader", Summary::LEADS),
+            Role::Leader => (LEADER, Summary::LEADS),
         };
 
         let snapshot = self.snapshot().map(|it| format!("snapshot {}  ", it.position()));
@@ -187,7 +188,7 @@ fn configuration(members: &Members) -> String {
 }
 
 fn round_suffix(round: u64) -> String {
-    if round == 0 { String::new() } else { format!(" round={round}") }
+    if round == 0 { String::new() } else { format!(" {ROUND}{round}") }
 }
 
 /// The terms of the entries in the log.

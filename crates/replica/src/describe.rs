@@ -5,6 +5,7 @@ use alloc::string::String;
 use core::fmt::Debug;
 
 use raft_core::Raft;
+use transport::phrases::{COMMITS, REJECTS, RESPONSE};
 use transport::{Describe, Summary};
 
 use crate::clock_probe::ClockProbe;
@@ -39,10 +40,12 @@ where
 
     fn event(event: &EventOf<M>) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("response {id}: {reply:?}"),
-            Event::Refused { request, refusal, .. } => format!("rejects {}: {refusal}", request.id),
-            Event::Lost { id } => format!("response {id}: not executed"),
-            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Done { id, reply } => format!("{RESPONSE} {id}: {reply:?}"),
+            Event::Refused { request, refusal, .. } => {
+                format!("{REJECTS} {}: {refusal}", request.id)
+            }
+            Event::Lost { id } => format!("{RESPONSE} {id}: not executed"),
+            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             // The summary already shows each change of role.
             Event::Leader { .. } => return None,
@@ -53,7 +56,7 @@ where
         let raft = self.raft();
         let news = match raft.commit_index().0 {
             0 => String::new(),
-            commit => format!("commits up to {commit}"),
+            commit => format!("{COMMITS} up to {commit}"),
         };
         Summary { news, ..raft.summary() }
     }

@@ -12,6 +12,7 @@ use runtime::Error;
 use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings, find_log_loss};
 use transport::driver::Now;
 use transport::environment::ClusterVersions;
+use transport::phrases::LEADER;
 use transport::{Context, NodeId, RequestId, Summary, Time, Token};
 
 use crate::checks::{ProcessWatcher, Sender};
@@ -142,7 +143,7 @@ impl Running {
             _ if !self.has_begun => {
                 return Summary { role: "waiting".into(), ..Summary::default() };
             }
-            Some(leader) if Some(leader) == self.watch.node => ("the leader", Summary::LEADS),
+            Some(leader) if Some(leader) == self.watch.node => (LEADER, Summary::LEADS),
             Some(_) => ("a follower", 0),
             None => ("without a leader", 1),
         };

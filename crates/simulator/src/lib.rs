@@ -69,6 +69,9 @@ pub use outcome::{Outcome, Violation};
 
 mod panics;
 
+#[doc(hidden)]
+pub mod phrases;
+
 mod plan;
 pub use plan::{Episodes, FaultPlan};
 

@@ -3,6 +3,7 @@
 use transport::{Input, NodeId, Process, Token};
 
 use crate::network::Route;
+use crate::phrases::{EMITS, RECEIVES_REQUEST};
 use crate::{Fault, Simulated};
 
 /// A trace event.
@@ -62,9 +63,9 @@ impl<P: Simulated> TraceEvent<'_, P> {
     /// responses have entries.
     pub(crate) fn lines(&self, has_every_step: bool) -> [Option<String>; 2] {
         match self {
-            Self::Emitted { node, event } => [Some(format!("n{node} emits {event:?}")), None],
+            Self::Emitted { node, event } => [Some(format!("n{node}{EMITS}{event:?}")), None],
             Self::Received { node, input: Input::Request(request) } if !has_every_step => {
-                [Some(format!("n{node} receives request {request:?}")), None]
+                [Some(format!("n{node}{RECEIVES_REQUEST}{request:?}")), None]
             }
             _ if !has_every_step => [None, None],
             Self::Received { node, input } => [Some(format!("n{node} takes {input:?}")), None],

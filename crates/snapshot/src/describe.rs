@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Debug;
 
+use transport::phrases::{REJECTS, RESPONSE};
 use transport::{Describe, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
@@ -24,8 +25,10 @@ impl Describe for Bank {
 
     fn event(event: &BankEvent) -> Option<String> {
         Some(match event {
-            BankEvent::Sent { id } => format!("response {id}: sent"),
-            BankEvent::Refused { id, balance } => format!("rejects {id}: the balance is {balance}"),
+            BankEvent::Sent { id } => format!("{RESPONSE} {id}: sent"),
+            BankEvent::Refused { id, balance } => {
+                format!("{REJECTS} {id}: the balance is {balance}")
+            }
         })
     }
 
@@ -122,11 +125,11 @@ where
                 let in_transit = snapshot.messages().count();
                 let messages = if in_transit == 1 { "message" } else { "messages" };
                 Some(format!(
-                    "response {id}: {}, {in_transit} {messages} in transit",
+                    "{RESPONSE} {id}: {}, {in_transit} {messages} in transit",
                     name(snapshot.id)
                 ))
             }
-            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("rejects {id}: {reason}")),
+            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("{REJECTS} {id}: {reason}")),
         }
     }
 

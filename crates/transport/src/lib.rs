@@ -89,6 +89,9 @@ pub mod network;
 
 mod peers;
 
+#[doc(hidden)]
+pub mod phrases;
+
 mod process;
 pub use process::{Input, Process, Recover, Stored};
 

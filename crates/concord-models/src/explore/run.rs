@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
 use simulator::diagram::Finding;
-use simulator::diagram::space_time::{Row, SpaceTime};
+use simulator::diagram::space_time::{LineKind, Row, SpaceTime};
 use transport::{Describe, NodeId};
 
 use super::text::wrap;
@@ -266,8 +266,8 @@ fn format_trace(head: &str, diagram: &SpaceTime, scene: Scene) -> String {
         lines.extend(diagram.first_states().map(indented));
     }
 
-    let text = diagram.text();
-    lines.extend(text.lines().filter(|line| !line.ends_with("(in flight)")).map(str::to_owned));
+    let steps = diagram.lines().into_iter().filter(|line| line.kind != LineKind::InFlight);
+    lines.extend(steps.map(|line| line.to_string()));
     lines.extend(diagram.sentences().iter().cloned());
 
     lines.push("At the end:".to_owned());

@@ -129,7 +129,7 @@ impl Artefact {
             case: Scenario { fixed: Some(Box::new(simple.setup)), ..simple.scenario },
             timeline: outline(&last),
             states: final_states(&last),
-            operations: last.evidence,
+            operations: last.evidence.iter().map(ToString::to_string).collect(),
             choices,
         }))
     }

@@ -62,7 +62,7 @@ impl TraceOutput {
         let mut diagram = diagram.clone();
         // With spaces, a long list of faults can wrap.
         diagram.call(title.replace(", ", ",").replace(',', ", "));
-        run.evidence.iter().for_each(|line| diagram.about(line));
+        run.evidence.iter().for_each(|line| diagram.about(line.to_string()));
         page.write(&diagram.html())
     }
 

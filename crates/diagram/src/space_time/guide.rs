@@ -48,6 +48,14 @@ impl<'a> Event<'a> {
         self.nodes.get(self.node()?).map(|node| &node.state)
     }
 
+    /// Returns the node's role, if the event is a change of its role or its round.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new_role(&self) -> Option<&'a str> {
+        let state = self.state()?;
+        matches!(self.moment.kind, EventKind::Role { .. }).then_some(&state.role)
+    }
+
     /// Returns the states of all nodes.
     pub fn states(&self) -> impl Iterator<Item = &'a NodeState> + use<'a> {
         self.nodes.iter().map(|node| &node.state)

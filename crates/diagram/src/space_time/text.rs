@@ -2,8 +2,9 @@
 
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
+use core::mem;
 
-use super::{Condition, EventKind, Moment, Node, SpaceTime};
+use super::{Condition, EventKind, Line, LineKind, Moment, Node, SpaceTime};
 
 /// The width at which the text of a chapter is wrapped.
 const COLUMNS: usize = 78;
@@ -32,7 +33,22 @@ impl SpaceTime {
         })
     }
 
-    fn text_of(&self, is_wanted: impl Fn(&EventKind) -> bool) -> String {
+    /// Returns the lines of [`text`](Self::text).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lines(&self) -> Vec<Line<'_>> {
+        self.lines_of(|_| true)
+    }
+
+    fn text_of(&self, is_wanted: fn(&EventKind) -> bool) -> String {
+        let mut text = String::new();
+        for line in self.lines_of(is_wanted) {
+            let _ = writeln!(text, "{line}");
+        }
+        text
+    }
+
+    fn lines_of(&self, is_wanted: fn(&EventKind) -> bool) -> Vec<Line<'_>> {
         let longest = self.nodes.iter().map(|node| node.name.chars().count()).max();
         let column = longest.unwrap_or(0).saturating_mul(2).saturating_add(7);
         let window = self.window();
@@ -41,12 +57,14 @@ impl SpaceTime {
         let shown = shown.filter(|(_, moment)| !self.guide.hides(moment));
 
         let mut chapters = (1..).zip(self.guide.chapters(&window)).peekable();
-        let (mut text, mut step) = (String::new(), 0);
+        let mut lines = Vec::new();
+        let mut step = 0;
         for (line_number, (position, moment)) in (1..).zip(shown) {
             while let Some((number, (_, chapter))) = chapters.next_if(|(_, it)| it.0 <= position) {
-                let _ = writeln!(text, "\nChapter {number}: {}", chapter.title);
+                lines.push(Line::remark(""));
+                lines.push(Line::remark(format!("Chapter {number}: {}", chapter.title)));
                 for line in wrapped(&chapter.text, COLUMNS) {
-                    let _ = writeln!(text, "  {line}");
+                    lines.push(Line::remark(format!("  {line}")));
                 }
             }
 
@@ -57,9 +75,17 @@ impl SpaceTime {
                 next => format!("{next:>3}."),
             };
             step = moment.at_ns;
-            let _ = writeln!(text, "{time}  {}", self.line(moment, column));
+
+            // Only the first line of an event shows its time.
+            let mut margin = format!("{time}  ");
+            lines.extend(self.line(moment, column).split('\n').map(|text| Line {
+                at_ns: moment.at_ns,
+                kind: line_kind(moment),
+                margin: mem::take(&mut margin),
+                text: text.into(),
+            }));
         }
-        text
+        lines
     }
 
     /// Returns the state of each node before the first event of the window, one per line.
@@ -98,6 +124,15 @@ impl SpaceTime {
             }
         };
         format!("{prefix:<column$}{text}")
+    }
+}
+
+fn line_kind(moment: &Moment) -> LineKind<'_> {
+    match moment.kind {
+        EventKind::Received { .. } | EventKind::Lost { .. } => LineKind::Message,
+        EventKind::InFlight { .. } => LineKind::InFlight,
+        EventKind::Response { .. } | EventKind::Status { .. } => LineKind::Output(&moment.text),
+        _ => LineKind::Other,
     }
 }
 

@@ -1,5 +1,6 @@
 //! Descriptions of a node's messages, requests and events for traces and reports.
 
+use transport::phrases::{REJECTS, RESPONSE};
 use transport::{Describe, Summary};
 
 use super::{Event, Message, Node, Request};
@@ -16,10 +17,10 @@ impl Describe for Node {
     fn event(event: &Event) -> Option<String> {
         Some(match event {
             Event::Done { id, replies } => {
-                format!("response {id}: {:.200}", format!("{replies:?}"))
+                format!("{RESPONSE} {id}: {:.200}", format!("{replies:?}"))
             }
-            Event::Refused { id, refusal } => format!("rejects {id}: {refusal}"),
-            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Refused { id, refusal } => format!("{REJECTS} {id}: {refusal}"),
+            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
             Event::Missed => "has loaded a snapshot".to_owned(),
             _ => return None,
         })

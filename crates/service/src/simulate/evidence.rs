@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 
 use raft_core::status::{Peer, PeerState};
+use simulator::phrases::{EMITS, RECEIVES_REQUEST};
 use simulator::{Timeline, TimelineEntry};
-use transport::NodeId;
+use transport::{NodeId, RequestId};
 
 use crate::server::Server;
 
@@ -86,11 +87,15 @@ pub(super) fn fold(timeline: &Timeline) -> String {
 
 /// Normalizes a request or event line by removing all digits outside its node name and payload.
 fn client_pattern(text: &str) -> Option<String> {
-    let (node, rest) =
-        text.split_once(" receives request ").or_else(|| text.split_once(" emits "))?;
+    let (node, rest) = text.split_once(RECEIVES_REQUEST).or_else(|| text.split_once(EMITS))?;
+    let has_id = without_digits(rest).contains(&without_digits(&format!("{:?}", RequestId(0))));
     let (head, payload) = match rest.split_once('"') {
-        Some(parts) if rest.contains("RequestId") => parts,
+        Some(parts) if has_id => parts,
         _ => (rest, ""),
     };
-    Some(format!("{node} {}{payload}", head.replace(|it: char| it.is_ascii_digit(), "")))
+    Some(format!("{node} {}{payload}", without_digits(head)))
+}
+
+fn without_digits(text: &str) -> String {
+    text.replace(|it: char| it.is_ascii_digit(), "")
 }

@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use transport::phrases::{NEW_VALUES, REJECTS, RESPONSE};
 use transport::{Bytes, Describe, Summary};
 
 use super::{Event, EventualStore, KeyVersions, Message, Reply, Request, Versions};
@@ -51,15 +52,17 @@ impl Describe for EventualStore {
     fn event(event: &Event) -> Option<String> {
         Some(match event {
             Event::Done { id, reply } => match reply {
-                Reply::Found { item } => format!("response {id}: {}", values_text(&item.versions)),
+                Reply::Found { item } => {
+                    format!("{RESPONSE} {id}: {}", values_text(&item.versions))
+                }
                 Reply::Written { item, .. } => {
-                    format!("response {id}: written, now {}", values_text(&item.versions))
+                    format!("{RESPONSE} {id}: written{NEW_VALUES}{}", values_text(&item.versions))
                 }
                 Reply::Deleted { item } => {
-                    format!("response {id}: deleted, now {}", values_text(&item.versions))
+                    format!("{RESPONSE} {id}: deleted{NEW_VALUES}{}", values_text(&item.versions))
                 }
             },
-            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
+            Event::Refused { request, refusal } => format!("{REJECTS} {}: {refusal}", request.id()),
             Event::LimitsDiffer { peer, key } => {
                 format!("cannot hold {} of {peer}: their limits differ", key.escape_ascii())
             }

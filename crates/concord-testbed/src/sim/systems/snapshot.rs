@@ -8,6 +8,7 @@ mod restore;
 use std::time::Duration;
 
 use concord_harness::case::{Case, Setup, nanos};
+use concord_harness::evidence::Evidence;
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, Entry, SeedRun, System};
@@ -201,7 +202,7 @@ impl System for Snapshot {
             let violation =
                 cuts.iter().find_map(|cut| Some((cut, invariants.channels(cut, clients.lossy())?)));
             if let Some((cut, violation)) = violation {
-                evidence.push(format!("{} has {:?}", cut.id, cut.channels));
+                evidence.push(Evidence::untimed(format!("{} has {:?}", cut.id, cut.channels)));
                 outcome.violation = Some(Violation::new(
                     violation.rule(),
                     format!("{}: {violation}; {}", cut.id, describe(cut)),

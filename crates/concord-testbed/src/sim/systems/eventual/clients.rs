@@ -10,13 +10,13 @@
 //! slowest response after the run.
 
 use std::cell::RefCell;
-use std::fmt;
 use std::rc::Rc;
 use std::time::Duration;
 
 use clocks::VectorClock;
 use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::evidence::Evidence;
 use concord_harness::limits::Padding;
 use concord_harness::situations::Situations;
 use consistency::eventual::invariants::InvariantChecker;
@@ -68,17 +68,16 @@ struct Exchange {
     response: Option<(Duration, Event)>,
 }
 
-impl fmt::Display for Exchange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Exchange {
+    fn evidence(&self) -> Evidence {
         let Self { node, request, .. } = self;
         let Some((latency, event)) = &self.response else {
-            return write!(f, "{node} was asked {request:?} and crashed");
+            return Evidence::untimed(format!("{node} was asked {request:?} and crashed"));
         };
-        let ms = self.at.as_nanos() / 1_000_000;
-        write!(
-            f,
-            "at {ms} ms {node} was asked {request:?} and answered after {latency:?}: {event:?}"
-        )
+        Evidence {
+            call_ms: Some(self.at.as_nanos() / 1_000_000),
+            text: format!("{node} was asked {request:?} and answered after {latency:?}: {event:?}"),
+        }
     }
 }
 
@@ -114,6 +113,7 @@ impl StoreClients {
         let (latency, index) = self.slowest?;
         let request = self.log.get(index)?;
         (latency > LATENCY_MAX).then(|| {
+            let request = request.evidence();
             let detail =
                 format!("a response took {latency:?}, with no pause and no slow disk: {request}");
             Violation::new("availability", detail)
@@ -131,11 +131,11 @@ impl StoreClients {
     }
 
     /// The requests and responses for the keys that `detail` mentions.
-    pub(super) fn evidence(&self, detail: &str) -> Vec<String> {
+    pub(super) fn evidence(&self, detail: &str) -> Vec<Evidence> {
         let is_named = |exchange: &&Exchange| detail.contains(&format!("k{}", exchange.key));
         let exchanges: Vec<&Exchange> = self.log.iter().filter(is_named).collect();
         let from = exchanges.len().saturating_sub(EVIDENCE_MAX);
-        exchanges[from..].iter().map(ToString::to_string).collect()
+        exchanges[from..].iter().map(|exchange| exchange.evidence()).collect()
     }
 
     fn new_operation(&mut self, kind: Kind, number: u64, context: CausalContext) -> Pending {

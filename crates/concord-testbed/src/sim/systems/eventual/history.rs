@@ -16,12 +16,12 @@
 //! after a put has returned, at a node that has not received that put.
 
 use clocks::Dot;
+use concord_harness::evidence::Evidence;
 use consistency::eventual::{Reply, Request, Versions};
 use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
 use consistency::model::{
     Object, ObjectInput, ObjectOutput, Register, RegisterInput, RegisterOutput,
 };
-use consistency::report::describe;
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Limits, Value, Verdict, causal};
 use simulator::Violation;
@@ -196,7 +196,7 @@ impl Log {
         let missed = relevant.iter().filter(|put| put.was_missed_by(get));
         let put = missed.max_by_key(|put| witness.iter().any(|op| op.call == put.call))?;
         Some(StaleRead {
-            evidence: witness.iter().map(|op| format_operation(&model, op)).collect(),
+            evidence: witness.iter().map(|op| Evidence::of(&model, op).to_string()).collect(),
             key: get.key,
             write: put.response()?,
             read: get.response()?,
@@ -231,8 +231,8 @@ fn check_key(key: u64, level: Consistency, ops: &[RegisterOp]) -> CheckResult {
         Judgement::Violated(anomaly) => {
             let operations = anomaly.operations.iter();
             let operations = operations.filter_map(|&OperationId(index)| ops.get(index));
-            let evidence: Vec<String> = operations.map(|op| format_operation(&model, op)).collect();
-            let detail = format!("k{key}, {}: {}", anomaly.rule.name, evidence.join("; "));
+            let evidence: Vec<_> = operations.map(|op| Evidence::of(&model, op)).collect();
+            let detail = format!("k{key}, {}: {}", anomaly.rule.name, Evidence::join(&evidence));
             CheckResult::Violated(Violation::new(level.name(), detail))
         }
         Judgement::Unknown(reason) => unknown(reason.to_string()),
@@ -323,11 +323,6 @@ fn sequential((index, op): (u64, &RegisterOp)) -> RegisterOp {
         *at = moment(2 * index + 1);
     }
     op
-}
-
-fn format_operation(model: &Object, op: &RegisterOp) -> String {
-    let at_ms = op.call.time_ns.unwrap_or(0) / 1_000_000;
-    format!("at {at_ms} ms {}", describe(model, op))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use simulator::diagram::space_time::{Event, SpaceTime};
 use transport::NodeId;
+use transport::phrases::{NEW_VALUES, RESPONSE};
 
 /// A read that began after a write was acknowledged, at a replica that lacked the write.
 #[derive(Debug)]
@@ -27,7 +28,7 @@ impl Response {
     fn matches_event(&self, event: &Event<'_>) -> bool {
         event.at_ns() == self.at_ns
             && event.node() == Some(self.node.0 as usize)
-            && event.text().starts_with("response")
+            && event.text().starts_with(RESPONSE)
             && format!("{} ", event.text()).contains(&format!(" {} ", self.value))
     }
 }
@@ -49,7 +50,7 @@ impl StaleRead {
         }
 
         let Some(event) = diagram
-            .find(None, &|event| read.matches_event(event) && !event.text().contains(", now "))
+            .find(None, &|event| read.matches_event(event) && !event.text().contains(NEW_VALUES))
         else {
             let from_ms = write.at_ns / 1_000_000;
             return diagram.about(format!(

@@ -10,6 +10,7 @@ use std::time::Duration;
 use concord_harness::nested;
 use serde::{Deserialize, Serialize};
 use transport::groups::{self, Groups, Request};
+use transport::phrases::REJECTS;
 use transport::{
     Context, Describe, Effects, Input, NodeId, Process, Recover, Stored, Summary, Time,
 };
@@ -149,9 +150,9 @@ impl Describe for Node {
                 Report::Appended(value) => format!("{group} has appended {value}"),
                 Report::Copied(value) => format!("{group} has stored a copy of {value}"),
             },
-            Event::Absent { group, request } => format!("rejects {request}: {group} is not open"),
+            Event::Absent { group, request } => format!("{REJECTS} {request}: {group} is not open"),
             Event::Opened { group } => format!("opens {group}"),
-            Event::Refused { group, refusal } => format!("rejects {group}: {refusal}"),
+            Event::Refused { group, refusal } => format!("{REJECTS} {group}: {refusal}"),
             Event::Closed { group } => format!("closes {group}"),
             _ => return None,
         })

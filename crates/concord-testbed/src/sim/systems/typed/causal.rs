@@ -13,6 +13,7 @@ use concord_harness::clients::{
     Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::evidence::Evidence;
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System};
@@ -22,7 +23,6 @@ use consistency::history::{Operation, OperationId, ProcessId, Recorder};
 use consistency::model::{
     Object, ObjectInput, ObjectOutput, Register, RegisterInput, RegisterOutput,
 };
-use consistency::report::describe;
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{History, Value, causal};
 use serde::{Deserialize, Serialize};
@@ -101,7 +101,7 @@ impl System for Causal {
             match check(&model, &history) {
                 Ok(None) => {}
                 Ok(Some((rule, operations))) => {
-                    let detail = format!("{rule}: {}", operations.join("; "));
+                    let detail = format!("{rule}: {}", Evidence::join(&operations));
                     outcome.violation = Some(Violation::new(LEVEL.name(), detail));
                     evidence = operations;
                 }
@@ -135,7 +135,7 @@ impl System for Causal {
 fn check(
     model: &Object,
     operations: &[Operation<ObjectInput, ObjectOutput>],
-) -> Result<Option<(String, Vec<String>)>, String> {
+) -> Result<Option<(String, Vec<Evidence>)>, String> {
     let history = model.reads_and_writes(operations).map_err(|error| error.to_string())?;
     match causal::check(&history, LEVEL, &consistency::Limits::default(), &mut || true) {
         Judgement::Holds(certificate) => causal::verify(&history, LEVEL, &certificate)
@@ -143,10 +143,7 @@ fn check(
             .map_err(|error| error.to_string()),
         Judgement::Violated(anomaly) => {
             let involved = anomaly.operations.iter().filter_map(|id| operations.get(id.0));
-            let lines = involved.map(|operation| {
-                let at_ms = operation.call.time_ns.unwrap_or(0) / 1_000_000;
-                format!("at {at_ms} ms {}", describe(model, operation))
-            });
+            let lines = involved.map(|operation| Evidence::of(model, operation));
             Ok(Some((anomaly.rule.name.to_string(), lines.collect())))
         }
         Judgement::Unknown(reason) => Err(reason.to_string()),
