@@ -20,5 +20,7 @@ pub mod membership {}
 #[doc = include_str!("../docs/restarts.md")]
 pub mod restarts {}
 
+/// [`crates/runtime/docs/formats.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/serialization.md")]
 pub mod serialization {}

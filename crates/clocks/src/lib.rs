@@ -10,6 +10,8 @@
 //! [serialization]: crate::docs::serialization
 //!
 // Rustdoc copies no images, so they are embedded. The first definition of a link wins.
+//! [`benches/README.md`]: # "A file of the repository"
+//!
 #![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
 #![doc = concat!("[events]: data:image/svg+xml;base64,", include_str!("../docs/events.svg.base64"), "\n")]
 #![doc = include_str!("../README.md")]

@@ -2,6 +2,7 @@
 
 /// [definitions]: crate::definitions
 /// [history-formats]: crate::docs::history_formats
+/// [`benches/README.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/checking.md")]
 pub mod checking {}

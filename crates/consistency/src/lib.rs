@@ -9,6 +9,7 @@
 //! [history-formats]: crate::docs::history_formats
 //! [definitions]: crate::definitions
 //! [guarantees]: crate::docs::guarantees
+//! [`crates/stores/README.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]

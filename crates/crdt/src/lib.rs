@@ -12,6 +12,7 @@
 //! [Actor]: clocks::Actor
 //! [records]: crate::docs::records
 //! [guarantees]: crate::docs::guarantees
+//! [`benches/README.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../README.md")]
 #![no_std]

@@ -3,5 +3,7 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [`crates/raft-core/docs/membership.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}

@@ -1,6 +1,7 @@
 //! [constructions]: crate::docs::constructions
 //! [expressions]: crate::docs::expressions
 //! [guarantees]: crate::docs::guarantees
+//! [`crates/runtime/docs/formats.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../README.md")]
 #![no_std]

@@ -65,6 +65,7 @@ pub mod snapshots {}
 /// [external-snapshots]: crate::docs::external_snapshots
 /// [membership]: crate::docs::membership
 /// [testing-storage]: crate::docs::testing_storage
+/// [`crates/runtime/docs/formats.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/storage.md")]
 pub mod storage {}

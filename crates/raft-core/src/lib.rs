@@ -10,6 +10,7 @@
 //! [how-raft-works]: crate::docs::how_raft_works
 //! [quorums]: crate::docs::quorums
 //! [tuning]: crate::docs::tuning
+//! [`benches/README.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../docs/scenario.rustdoc")]
 #![doc = include_str!("../README.md")]

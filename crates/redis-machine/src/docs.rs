@@ -12,6 +12,7 @@ pub mod blocking {}
 /// [sentinel]: crate::docs::sentinel
 /// [time]: crate::docs::time
 /// [transactions]: crate::docs::transactions
+/// [`crates/concord-server/docs/recipes.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/compatibility.md")]
 pub mod compatibility {}
@@ -20,6 +21,7 @@ pub mod compatibility {}
 pub mod costs {}
 
 /// [shared]: replica::comparison
+/// [`crates/service/docs/divergence.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
@@ -34,6 +36,7 @@ pub mod events {}
 pub mod guarantees {}
 
 /// [scripts]: crate::docs::scripts
+/// [`benches/README.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/memory.md")]
 pub mod memory {}
@@ -56,6 +59,8 @@ pub mod scripts {}
 #[doc = include_str!("../docs/sentinel.md")]
 pub mod sentinel {}
 
+/// [`crates/replica/docs/guide.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/time.md")]
 pub mod time {}
 
@@ -66,6 +71,7 @@ pub mod time {}
 pub mod transactions {}
 
 /// [time]: crate::docs::time
+/// [`crates/CHANGELOG.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}

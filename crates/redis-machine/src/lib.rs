@@ -13,6 +13,7 @@
 //! [time]: crate::docs::time
 //! [transactions]: crate::docs::transactions
 //! [upgrades]: crate::docs::upgrades
+//! [`crates/runtime/docs/formats.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../README.md")]
 

@@ -3,6 +3,9 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [`crates/redis-machine/docs/upgrades.md`]: # "A file of the repository"
+/// [`crates/service/docs/backup.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/formats.md")]
 pub mod formats {}
 
@@ -14,5 +17,8 @@ pub mod identity {}
 #[doc = include_str!("../docs/lost-disk.md")]
 pub mod lost_disk {}
 
+/// [`crates/concord-server/docs/deploy.md`]: # "A file of the repository"
+/// [`crates/replica/docs/upgrades.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/running.md")]
 pub mod running {}

@@ -6,6 +6,8 @@
 #[doc = include_str!("../docs/backup.md")]
 pub mod backup {}
 
+/// [`crates/runtime/docs/formats.md`]: # "A file of the repository"
+///
 #[doc = include_str!("../docs/design.md")]
 pub mod design {}
 
@@ -31,6 +33,9 @@ pub mod monitoring {}
 /// [backup]: backup
 /// [identity]: runtime
 /// [monitoring]: monitoring
+/// [`benches/README.md`]: # "A file of the repository"
+/// [`crates/replica/docs/guide.md`]: # "A file of the repository"
+/// [`crates/runtime/docs/running.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}

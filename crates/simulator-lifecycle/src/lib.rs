@@ -1,3 +1,5 @@
+//! [`crates/runtime/docs/identity.md`]: # "A file of the repository"
+//!
 #![doc = include_str!("../README.md")]
 
 mod application;

@@ -1,4 +1,6 @@
 //! [guarantees]: crate::docs::guarantees
+//! [`benches/README.md`]: # "A file of the repository"
+//! [`crates/runtime/docs/formats.md`]: # "A file of the repository"
 //!
 #![doc = include_str!("../README.md")]
 #![no_std]

@@ -8,6 +8,8 @@ pub mod environments {}
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [`crates/runtime/docs/formats.md`]: # "A file of the repository"
+///
 #[cfg(all(feature = "std", feature = "codec"))]
 #[doc = include_str!("../docs/messages.md")]
 pub mod messages {}
