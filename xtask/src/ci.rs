@@ -130,13 +130,13 @@ const EXTENDED_STEPS: &[Group] = &[
     ],
     &[
         step("long-tests", "campaigns and exhaustive tests pass", cargo::long_tests),
-        step("processes", "real servers, clients and browsers work", processes::concord_step),
+        step("servers", "real servers, clients and containers work", processes::server_step),
         step("picked-alone", "each crate builds standalone", standalone::step),
         step("no-std", "the no_std crates compile without std", no_std::step),
     ],
     &[
         step("campaign", "the main campaign passes", campaigns::step),
-        step("servers", "containers, host names and imports work", processes::server_step),
+        step("processes", "reports, plans and campaigns work", processes::concord_step),
         step("compat", "the programs of the last release compile", compat::step),
         step(
             "determinism",

@@ -6,8 +6,8 @@ use crate::ci::ReleaseBinaries;
 use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
-const FAULTS: &str = "serve::hosts::cluster_stays_linearizable_under_process_and_network_faults";
-const OPERATORS: &str = "serve::operators::operator_actions_preserve_data_and_availability";
+const FAULTS: &str = "hosts::cluster_stays_linearizable_under_process_and_network_faults";
+const OPERATORS: &str = "operators::operator_actions_preserve_data_and_availability";
 
 /// Runs a command in unprivileged namespaces, where tests can mount small disks and have all ports
 /// to themselves.
@@ -103,7 +103,7 @@ mod tests {
             let [.., module, name] = test.split("::").collect::<Vec<_>>()[..] else {
                 panic!("{test} has no module");
             };
-            let file = format!("crates/concord/tests/processes/serve/{module}.rs");
+            let file = format!("crates/concord-server/tests/servers/{module}.rs");
             let source = crate::workspace::read(&workspace.root.join(file)).unwrap();
             assert!(source.contains(&format!("fn {name}()")));
         }

@@ -14,3 +14,5 @@ pub use random::Random;
 pub mod resp;
 
 pub mod sockets;
+
+pub mod tools;

@@ -192,6 +192,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
 pub(super) fn tests_elsewhere(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     for package in workspace.selected() {
+        findings.absent.extend(slow_binaries(package));
         match mutants::tests_elsewhere(workspace, package) {
             Ok(selections) => {
                 for selection in selections {
@@ -204,6 +205,20 @@ pub(super) fn tests_elsewhere(workspace: &Workspace) -> Findings {
         }
     }
     findings
+}
+
+/// The test binaries that `ci --package` does not run in full, each with the command that does.
+fn slow_binaries(package: &Package) -> Vec<String> {
+    let commands = [
+        ("links", "integration"),
+        ("long", "ci --only long-tests"),
+        ("processes", "ci --only processes"),
+        ("servers", "ci --only servers"),
+    ];
+    let describe = |(name, task)| {
+        format!("the tests in `{name}` that its mutants do not name: run `cargo xtask {task}`")
+    };
+    commands.into_iter().filter(|(name, _)| package.has_test(name)).map(describe).collect()
 }
 
 /// The targets of `benches` with tests. All have `test = false`.
@@ -319,9 +334,11 @@ const REDIS_SERVER: Tool = Tool {
     absent: "redis-server",
 };
 
-/// The tools of the test binary `processes`.
-pub(super) const PROCESS_TOOLS: [Tool; 3] = [
-    Tool { name: "browser", tested: "HTML report opened in", absent: "chromium" },
+pub(super) const BROWSER: Tool =
+    Tool { name: "browser", tested: "HTML report opened in", absent: "chromium" };
+
+/// The tools of the test binary `servers`.
+pub(super) const SERVER_TOOLS: [Tool; 2] = [
     Tool { name: "clients", tested: "Redis clients", absent: "not tested against the server" },
     Tool {
         name: "applications",
@@ -388,7 +405,7 @@ mod tests {
     fn unreported_tool_is_a_failure() {
         let output = "  PASS x\n    browser absent: no program of that name\n    kernels tested: AVX2, SSE4.2\n  redis-server tested: 7.0.15\n";
         let mut findings = Findings::default();
-        for tool in [KERNELS, REDIS_SERVER].iter().chain(&PROCESS_TOOLS) {
+        for tool in [KERNELS, REDIS_SERVER, BROWSER].iter().chain(&SERVER_TOOLS) {
             tool.find(output, &mut findings);
         }
 
@@ -398,6 +415,17 @@ mod tests {
         let silent = ["clients", "applications"]
             .map(|name| format!("no test reported which {name} it used"));
         assert_eq!(findings.failures, silent);
+    }
+
+    #[test]
+    fn every_slow_binary_is_listed_as_skipped() {
+        let workspace = Workspace::load().unwrap();
+        // The step `examples` runs the tests of the second.
+        let is_run = |package: &Package| [BENCHES, "service-examples"].contains(&&*package.name);
+        for package in workspace.packages.iter().filter(|package| !is_run(package)) {
+            let skipped = skipped_tests(std::iter::once(package));
+            assert_eq!(slow_binaries(package).len(), skipped.len(), "{}", package.name);
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::cargo::{PROCESS_TOOLS, Runner, Tool, run_tests, with};
+use super::cargo::{BROWSER, Runner, SERVER_TOOLS, Tool, run_tests, with};
 use crate::campaign::{Profile, build};
 use crate::dist;
 use crate::findings::Findings;
@@ -25,9 +25,9 @@ impl ReleaseBinaries {
         Ok(Self { concord, server: dist::build_server(workspace)? })
     }
 
-    /// `cargo test` for the test binary `processes`.
+    /// `cargo test` for the test binary `servers`.
     pub(crate) fn cargo_test(&self, workspace: &Workspace) -> Command {
-        let mut command = workspace.cargo(&["test", "--test=processes"]);
+        let mut command = workspace.cargo(&["test", "--test=servers"]);
         command.args(workspace.selection());
         self.export_paths(&mut command);
         command
@@ -41,12 +41,12 @@ impl ReleaseBinaries {
 
 /// The CI step `processes`.
 pub(super) fn concord_step(workspace: &Workspace) -> Findings {
-    run(workspace, "--test=processes", &PROCESS_TOOLS).into()
+    run(workspace, "--test=processes", &[BROWSER]).into()
 }
 
 /// The CI step `servers`.
 pub(super) fn server_step(workspace: &Workspace) -> Findings {
-    run(workspace, "--test=servers", &[]).into()
+    run(workspace, "--test=servers", &SERVER_TOOLS).into()
 }
 
 fn run(workspace: &Workspace, target: &str, tools: &[Tool]) -> Result<Findings, String> {

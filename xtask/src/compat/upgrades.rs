@@ -6,7 +6,7 @@ use crate::ci::ReleaseBinaries;
 use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
-const TEST: &str = "serve::upgrade::rolling_upgrade_keeps_data_in_any_order";
+const TEST: &str = "upgrade::rolling_upgrade_keeps_data_in_any_order";
 
 /// Runs the upgrade test. The binary must exist, because the test checks nothing without it.
 pub(super) fn run(workspace: &Workspace, binary: &Path) -> TaskResult {
@@ -25,7 +25,7 @@ mod tests {
     #[test]
     fn upgrade_test_exists() {
         let workspace = Workspace::load().unwrap();
-        let file = "crates/concord/tests/processes/serve/upgrade.rs";
+        let file = "crates/concord-server/tests/servers/upgrade.rs";
         let source = crate::workspace::read(&workspace.root.join(file)).unwrap();
         let name = TEST.rsplit("::").next().unwrap();
         assert!(source.contains(&format!("fn {name}()")));

@@ -7,7 +7,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use crate::common::tools::PYTHON;
+use testkit::tools::PYTHON;
+
 use crate::common::{concord, temp_dir};
 
 type Store = Arc<Mutex<HashMap<String, String>>>;

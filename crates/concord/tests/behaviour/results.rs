@@ -52,6 +52,20 @@ fn null_acquire_fails_if_others_return_true() {
 }
 
 #[test]
+fn owned_mutex_is_released_only_by_its_holder() {
+    for (releaser, code) in [(1, 0), (2, 1)] {
+        let events = [
+            (1, "invoke", "acquire", "\"key\":\"a\""),
+            (1, "ok", "acquire", "\"key\":\"a\""),
+            (releaser, "invoke", "release", "\"key\":\"a\""),
+            (releaser, "ok", "release", "\"key\":\"a\""),
+        ];
+        let checked = check(&events, &["--model", "owned-mutex", "--explain"]);
+        assert_eq!(checked.code, code, "{checked:?}");
+    }
+}
+
+#[test]
 fn history_without_successes_is_unknown() {
     let events = [
         (0, "invoke", "write", "\"value\":1"),

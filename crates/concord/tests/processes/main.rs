@@ -1,4 +1,4 @@
-//! End-to-end tests of the release binary: servers, clients, operators, HTML reports and campaigns.
+//! End-to-end tests of the release binary: HTML reports, plans and campaigns.
 
 #[path = "../behaviour/common/mod.rs"]
 mod common;
@@ -13,7 +13,6 @@ mod plan;
 mod plan_page;
 mod redis;
 mod run_page;
-mod serve;
 mod sim;
 mod typed;
 mod version;

@@ -38,3 +38,15 @@ fn flat_reply(stream: &mut BufReader<TcpStream>) -> Option<String> {
 pub(crate) fn wait_for_reply(port: u16, command: &str, text: &str) {
     expect(&[text], || request(port, command));
 }
+
+/// Sends a command, and retries until there is a leader.
+pub(crate) fn call(port: u16, args: &[&str]) -> Vec<String> {
+    for _ in 0..300 {
+        let reply = Client::connect(port).and_then(|mut client| client.call_lines(args));
+        match reply {
+            Some(lines) if !lines[0].starts_with("-CLUSTERDOWN") => return lines,
+            _ => std::thread::sleep(std::time::Duration::from_millis(50)),
+        }
+    }
+    panic!("no leader for {args:?}")
+}

@@ -2,7 +2,6 @@
 #![allow(dead_code, reason = "each test binary uses only some helpers")]
 
 pub(crate) mod browser;
-pub(crate) mod tools;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

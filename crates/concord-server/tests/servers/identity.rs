@@ -6,9 +6,10 @@ use std::path::Path;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use super::lost::{call, member_options, start, wait_for_catch_up};
-use super::{Client, Server, TIMEOUT, ctl, free_ports};
-use crate::common::{RunOutput, temp_dir};
+use crate::harness::{
+    Client, Outcome, RunOutput, Server, TIMEOUT, call, ctl, free_ports, member_options, run_server,
+    start, temp_dir, wait_for_catch_up,
+};
 
 /// Starts a node that is expected to exit on its own. The thread returns its output.
 fn start_expecting_exit(dir: &Path, port: u16, node: u16, list: &[u16]) -> JoinHandle<RunOutput> {
@@ -16,7 +17,7 @@ fn start_expecting_exit(dir: &Path, port: u16, node: u16, list: &[u16]) -> JoinH
     thread::spawn(move || {
         let options = options.iter().map(String::as_str);
         let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-        super::run_server(&dir, &options)
+        run_server(&dir, &options)
     })
 }
 
@@ -97,8 +98,8 @@ fn peers_learn_new_address_of_moved_member() {
     nodes.push(Server::start(&dir, &options));
     set_paid(port + 4, "yes");
     let started = Instant::now();
-    while ctl(port, &["status"]).1 != 0 {
-        assert!(started.elapsed() < TIMEOUT, "{}", ctl(port, &["status"]).0);
+    while ctl(port, &["status"]).0 != 0 {
+        assert!(started.elapsed() < TIMEOUT, "{}", ctl(port, &["status"]).1);
     }
 
     // Without node 1, the moved node is needed for a quorum.
@@ -203,7 +204,7 @@ fn conflicting_forced_recovery_exits_before_serving() {
     stop(nodes);
 
     for node in ["1", "2"] {
-        assert_eq!(super::run_server(&dir, &["ctl", "rescue", node, "--accept-loss"]).code, 0);
+        assert_eq!(run_server(&dir, &["ctl", "rescue", node, "--accept-loss"]).code, 0);
     }
     let mut one = start(&dir, port, 1);
     set_paid(port, "twice");
@@ -244,7 +245,7 @@ fn removed_node_exits_and_cannot_restart() {
     server.wait_for_line("stop all");
     set_paid(port, "yes");
 
-    let (text, code) = ctl(port, &["remove", "3"]);
+    let Outcome(code, text) = ctl(port, &["remove", "3"]);
     assert_eq!(code, 0, "{text}");
     let line = server.wait_for_line("node 3 has exited");
     assert!(line.ends_with("is not started again"), "{line}");

@@ -3,19 +3,20 @@
 
 use std::path::Path;
 
-use super::lost::{call, start, wait_for_catch_up};
-use super::{Client, Server, ctl, free_ports};
-use crate::common::{RunOutput, temp_dir};
+use crate::harness::{
+    Client, Outcome, RunOutput, Server, call, ctl, free_ports, run_server, start, temp_dir,
+    wait_for_catch_up,
+};
 
 /// Runs the commands of the runbook's section on the data directory of node 1.
 fn follow_runbook(dir: &Path, index: &str) -> Vec<RunOutput> {
-    let page = include_str!("../../../../concord-server/docs/operate.md");
+    let page = include_str!("../../docs/operate.md");
     let (_, section) = page.split_once("## An entry that no node can apply").expect("the section");
     let (section, _) = section.split_once("\n## ").expect("the next section");
     let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord-server "));
     let run = |command: &str| {
         let command = command.replace("/var/lib/concord", "1").replace("4711", index);
-        super::run_server(dir, &command.split(' ').collect::<Vec<_>>())
+        run_server(dir, &command.split(' ').collect::<Vec<_>>())
     };
     commands.map(run).collect()
 }
@@ -46,7 +47,7 @@ fn runbook_recovers_state_before_bad_entry() {
         assert!(output.code == code && output.out.contains(&dropped), "{output:?}");
     }
     assert!(review.err.contains(&format!("--before {index} --accept-loss")), "{review:?}");
-    let copy = super::run_server(&dir, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
+    let copy = run_server(&dir, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
     assert_eq!(copy.out, review.out, "the copy has the whole log");
 
     let has_earlier_state = |port| {
@@ -64,7 +65,8 @@ fn runbook_recovers_state_before_bad_entry() {
 
     let mut client = Client::connect(port).expect("a server");
     assert_eq!(client.call_lines(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
-    let (text, code) = ctl(port, &["restore", dir.join("before.resp").to_str().expect("a path")]);
+    let Outcome(code, text) =
+        ctl(port, &["restore", dir.join("before.resp").to_str().expect("a path")]);
     assert_eq!(code, 0, "{text}");
     has_earlier_state(port);
 }

@@ -4,15 +4,15 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
-use super::{Client, SERVER, Server, TIMEOUT, free_ports};
-use crate::common::temp_dir;
-use crate::common::tools::SYSTEMD_ANALYZE;
+use testkit::tools::SYSTEMD_ANALYZE;
+
+use crate::harness::{Client, SERVER, Server, TIMEOUT, free_ports, temp_dir};
 
 /// The placeholders in the runbook's messages, which match any text.
 const VARIABLES: [&str; 4] = ["ADDRESS", "DIRECTION", "N", "REASON"];
 
-const DEPLOY: &str = include_str!("../../../../concord-server/docs/deploy.md");
-const OPERATE: &str = include_str!("../../../../concord-server/docs/operate.md");
+const DEPLOY: &str = include_str!("../../docs/deploy.md");
+const OPERATE: &str = include_str!("../../docs/operate.md");
 
 /// Asserts that the runbook's table has a row for each line of the log.
 pub(super) fn assert_log_is_documented(log: &str) {

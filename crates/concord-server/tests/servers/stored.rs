@@ -10,8 +10,7 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 
-use super::{Client, Server, ctl, free_ports};
-use crate::common::temp_dir;
+use crate::harness::{Client, Outcome, Server, ctl, free_ports, run_server, temp_dir};
 
 fn unpack(name: &str, target: &Path) {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/serve-55605d8");
@@ -75,7 +74,7 @@ fn old_data_directory_and_backup_are_readable() {
 
     // The data directory of a stopped node gives a backup with the same keys.
     assert_eq!(server.terminate(), Some(0));
-    let backup = super::run_server(&dir, &["ctl", "backup", "--folder", "data", "new.resp"]);
+    let backup = run_server(&dir, &["ctl", "backup", "--folder", "data", "new.resp"]);
     assert!(backup.code == 0 && backup.out.contains("all writes up to entry"), "{backup:?}");
 
     unpack("backup.resp", &dir.join("old.resp"));
@@ -84,7 +83,7 @@ fn old_data_directory_and_backup_are_readable() {
     for name in ["old.resp", "new.resp"] {
         let file = dir.join(name);
         let file = file.to_str().expect("a path");
-        let (text, code) = ctl(port, &["restore", file]);
+        let Outcome(code, text) = ctl(port, &["restore", file]);
         assert_eq!(code, 0, "{text}");
         check_keys(port);
         let mut client = Client::connect(port).expect("a server");
@@ -110,16 +109,16 @@ fn interrupted_restore_is_detected_and_can_be_retried() {
     // Simulate an interrupted restore: first of another backup, then of this one.
     execute(&["RPUSH", "list", "z", "a"]);
     execute(&["SET", "concord:restore", "end of backup after 1"]);
-    let (text, code) = ctl(port, &["restore", file]);
+    let Outcome(code, text) = ctl(port, &["restore", file]);
     assert!(code == 2 && text.contains("another backup was interrupted"), "{code}: {text}");
 
     execute(&["SET", "concord:restore", "end of backup after 228293"]);
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     assert!(code == 1 && text.contains("was interrupted"), "{code}: {text}");
-    let (text, code) = ctl(port, &["restore", file]);
+    let Outcome(code, text) = ctl(port, &["restore", file]);
     assert_eq!(code, 0, "{text}");
     check_keys(port);
-    assert_eq!(ctl(port, &["status"]).1, 0);
+    assert_eq!(ctl(port, &["status"]).0, 0);
 }
 
 #[test]
@@ -129,7 +128,7 @@ fn restore_handles_streams_functions_and_large_values() {
     let server = Server::start(&dir, &["--port", &port.to_string()]);
     server.wait_for_line("connect with");
     let call = |args: &[&str]| {
-        let reply = super::lost::call(port, args);
+        let reply = crate::harness::call(port, args);
         assert!(!reply[0].starts_with('-'), "{}: {reply:?}", args[0]);
         reply.join(" ")
     };
@@ -169,7 +168,7 @@ fn restore_handles_streams_functions_and_large_values() {
 
     let file = dir.join("keys.resp");
     let run = |action| {
-        let (text, code) = ctl(port, &[action, file.to_str().expect("a path")]);
+        let Outcome(code, text) = ctl(port, &[action, file.to_str().expect("a path")]);
         assert_eq!(code, 0, "{text}");
     };
     run("backup");

@@ -21,10 +21,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::clients::Clients;
-use super::hosts::Settings;
-use super::{SERVER, TIMEOUT};
-use crate::common::temp_dir;
+use crate::harness::{Clients, SERVER, TIMEOUT, temp_dir};
+use crate::hosts::Settings;
 use leases::Leases;
 use procedures::PROCEDURES;
 use site::{MACHINES, Node, Site};

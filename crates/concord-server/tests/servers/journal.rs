@@ -6,17 +6,18 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::guides::assert_log_is_documented;
-use super::tls::{FILES, write_certificates};
-use super::{Client, Process, SERVER, Server, TIMEOUT, free_ports, signal};
-use crate::common::temp_dir;
+use crate::guides::assert_log_is_documented;
+use crate::harness::{
+    Client, Process, SERVER, Server, TIMEOUT, TLS_OPTIONS, free_ports, run_server, signal,
+    temp_dir, write_certificates,
+};
 
 /// Starts a node whose standard error goes to `log`.
 fn start(dir: &Path, arguments: &[&str], log: impl Into<Stdio>) -> Server {
     let mut command = Command::new(SERVER);
     command.arg("serve").args(arguments).current_dir(dir);
     let process = command.stdout(Stdio::null()).stderr(log).spawn().expect("the binary runs");
-    Server { process: Process(process), lines: std::sync::mpsc::channel().1 }
+    Server::from(Process(process))
 }
 
 fn wait(description: &str, condition: impl Fn() -> bool) {
@@ -103,27 +104,27 @@ fn blocked_log_pipe_does_not_stall_node() {
 #[test]
 fn sighup_reloads_certificates() {
     let dir = temp_dir("serve-renew");
-    write_certificates(&dir, "127.0.0.1");
+    write_certificates(&dir, &["127.0.0.1".into()]);
     let port = free_ports();
     let number = port.to_string();
     let log = dir.join("log");
-    let arguments = [&["--port", &number], &FILES[..]].concat();
+    let arguments = [&["--port", &number], &TLS_OPTIONS[..]].concat();
     let server = start(&dir, &arguments, File::create(&log).expect("a file"));
     let status = || {
         let arguments =
-            ["ctl", "--server", &format!("127.0.0.1:{port}"), "--tls-ca", "ca.pem", "status"];
-        super::run_server(&dir, &arguments).code
+            ["ctl", "--server", &format!("127.0.0.1:{port}"), "--tls-ca", "ca.crt", "status"];
+        run_server(&dir, &arguments).code
     };
     wait("a leader", || status() == 0);
 
     // Switch to a new CA, which does not accept the server's old certificate.
-    write_certificates(&dir, "127.0.0.1");
+    write_certificates(&dir, &["127.0.0.1".into()]);
     assert_eq!(status(), 2);
     signal("-HUP", &server.process.id().to_string());
     wait("the new certificate", || status() == 0);
 
-    write_certificates(&dir, "10.0.0.9");
-    fs::copy(dir.join("ca.pem"), dir.join("new.pem")).expect("a copy");
+    write_certificates(&dir, &["10.0.0.9".into()]);
+    fs::copy(dir.join("ca.crt"), dir.join("new.pem")).expect("a copy");
     signal("-HUP", &server.process.id().to_string());
     let has = |text| fs::read_to_string(&log).expect("a log").contains(text);
     wait("a rejected reload", || has("the certificates from before stay in use"));

@@ -5,11 +5,8 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use super::clients::Stop;
-use super::hosts::Hosts;
-use super::lost::call;
-use super::{Client, SERVER, TIMEOUT};
-use crate::common::temp_dir;
+use crate::harness::{Client, SERVER, Stop, TIMEOUT, call, temp_dir};
+use crate::hosts::Hosts;
 
 const CLIENTS: usize = 64;
 const NODES: u16 = 3;

@@ -3,49 +3,15 @@
 use std::fs;
 use std::path::Path;
 
-use super::{Client, Server, ctl, free_ports};
-use crate::common::temp_dir;
-
-/// The options of one of three members. Its data directory is named after its ID.
-fn member(port: u16, node: u16) -> Vec<String> {
-    member_options(port, node, &[1, 2, 3])
-}
-
-/// The options of a node with this member list.
-pub(super) fn member_options(port: u16, node: u16, list: &[u16]) -> Vec<String> {
-    let mut options = vec!["--node".to_owned(), node.to_string()];
-    options.extend(["--data".to_owned(), node.to_string()]);
-    for id in list {
-        let address = format!("{id}=127.0.0.1:{}", port + id - 1);
-        options.extend(["--member".to_owned(), address]);
-    }
-    options
-}
-
-pub(super) fn start(dir: &Path, port: u16, node: u16) -> Server {
-    let options = member(port, node);
-    let options: Vec<&str> = options.iter().map(String::as_str).collect();
-    let server = Server::start(dir, &options);
-    server.wait_for_line("connect with");
-    server
-}
-
-/// Sends a command, and retries until there is a leader.
-pub(super) fn call(port: u16, args: &[&str]) -> Vec<String> {
-    for _ in 0..300 {
-        let reply = Client::connect(port).and_then(|mut client| client.call_lines(args));
-        match reply {
-            Some(lines) if !lines[0].starts_with("-CLUSTERDOWN") => return lines,
-            _ => std::thread::sleep(std::time::Duration::from_millis(50)),
-        }
-    }
-    panic!("no leader for {args:?}")
-}
+use crate::harness::{
+    Outcome, SERVER, Server, call, ctl, free_ports, member, run_server, start, temp_dir,
+    wait_for_catch_up,
+};
 
 /// The arguments of each command that an error message suggests.
 fn commands(text: &str) -> Vec<Vec<String>> {
     // The advice names the binary that printed it.
-    let name = Path::new(super::SERVER).file_stem().expect("a binary").display();
+    let name = Path::new(SERVER).file_stem().expect("a binary").display();
     let prefix = format!("  {name} ");
     let lines = text.lines().filter_map(|line| line.strip_prefix(&prefix));
     lines.map(|line| line.split(' ').map(str::to_owned).collect()).collect()
@@ -68,7 +34,7 @@ fn wiped_node_is_rejected_and_can_be_replaced() {
     let options = member(port, 3);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let rejected = super::run_server(&dir, &options);
+    let rejected = run_server(&dir, &options);
     assert_eq!(rejected.code, 2, "{rejected:?}");
     let reason = "with another folder: its disk was lost or replaced";
     assert!(rejected.err.contains(reason), "{rejected:?}");
@@ -78,13 +44,13 @@ fn wiped_node_is_rejected_and_can_be_replaced() {
         panic!("two commands: {rejected:?}");
     };
     let remove: Vec<&str> = remove.iter().map(String::as_str).collect();
-    assert_eq!(super::run_server(&dir, &remove).code, 0);
+    assert_eq!(run_server(&dir, &remove).code, 0);
     let join: Vec<&str> = join.iter().map(String::as_str).skip(1).collect();
     let joined = Server::start(&dir, &join);
     // The ID of the lost node is not reused.
     joined.wait_for_line("node 4 is a member");
     assert_eq!(call(port + 2, &["GET", "colour"]), ["$4", "blue"]);
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     let nodes: Vec<u32> =
         text.lines().filter_map(|row| row.split(' ').next()?.parse().ok()).collect();
     assert_eq!((code, nodes), (0, vec![1, 2, 4]), "{text}");
@@ -109,23 +75,6 @@ fn local_cluster_continues_without_wiped_node() {
     assert_eq!(call(port, &["GET", "colour"]), ["$4", "blue"]);
 }
 
-/// Waits until each of the three members has applied the whole log.
-pub(super) fn wait_for_catch_up(port: u16) {
-    for _ in 0..300 {
-        let (text, _) = ctl(port, &["status", "--json"]);
-        let applied = text.lines().map(|line| {
-            let node: serde_json::Value = serde_json::from_str(line).expect("an object");
-            node["applied"].as_u64()
-        });
-        let applied: Vec<Option<u64>> = applied.collect();
-        if applied.len() == 3 && applied.iter().all(|it| it.is_some() && *it == applied[0]) {
-            return;
-        }
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
-    panic!("a member lags behind");
-}
-
 #[test]
 fn forced_recovery_keeps_data_of_survivor() {
     let dir = temp_dir("serve-rescue");
@@ -137,20 +86,20 @@ fn forced_recovery_keeps_data_of_survivor() {
         assert!(reply[0].starts_with(':'), "{reply:?}");
     }
     wait_for_catch_up(port);
-    let running = super::run_server(&dir, &["ctl", "rescue", "1"]);
+    let running = run_server(&dir, &["ctl", "rescue", "1"]);
     assert!(running.code == 2 && running.err.contains("another process"));
 
     // Two of the three nodes are lost permanently.
     nodes.truncate(1);
     nodes.clear();
 
-    let dry_run = super::run_server(&dir, &["ctl", "rescue", "1"]);
+    let dry_run = run_server(&dir, &["ctl", "rescue", "1"]);
     assert_eq!(dry_run.code, 2, "{dry_run:?}");
     assert!(dry_run.out.contains("are lost") && dry_run.err.contains("--accept-loss"));
     assert!(!dir.join("1-before-rescue").exists());
-    let done = super::run_server(&dir, &["ctl", "rescue", "1", "--accept-loss"]);
+    let done = run_server(&dir, &["ctl", "rescue", "1", "--accept-loss"]);
     assert_eq!(done.code, 0, "{done:?}");
-    let copied = super::run_server(&dir, &["ctl", "rescue", "1-before-rescue"]);
+    let copied = run_server(&dir, &["ctl", "rescue", "1-before-rescue"]);
     assert_eq!(copied.out, dry_run.out, "the copy has the original state");
 
     let _one = start(&dir, port, 1);
@@ -163,7 +112,7 @@ fn forced_recovery_keeps_data_of_survivor() {
     let options = member(port, 2);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let rejected = super::run_server(&dir, &options);
+    let rejected = run_server(&dir, &options);
     assert!(rejected.code == 2 && rejected.err.contains("given up"), "{rejected:?}");
 
     let (contact, own) = (format!("127.0.0.1:{port}"), (port + 1).to_string());

@@ -3,10 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use super::clients::Stop;
-use super::lost::{call, wait_for_catch_up};
-use super::{Client, Server, free_ports};
-use crate::common::temp_dir;
+use crate::harness::{Client, Server, Stop, call, free_ports, temp_dir, wait_for_catch_up};
 
 /// Twice the longest election timeout.
 const LONG: Duration = Duration::from_secs(2);

@@ -2,8 +2,7 @@
 
 use std::time::Instant;
 
-use super::{Client, SERVER, Server, TIMEOUT, free_ports};
-use crate::common::temp_dir;
+use crate::harness::{Client, SERVER, Server, TIMEOUT, free_ports, temp_dir};
 
 /// Sends a command, and retries while there is no leader. All commands in this file are idempotent.
 fn call(port: u16, args: &[&str]) -> String {

@@ -23,7 +23,7 @@ const RECOVERY_MAX: Duration = Duration::from_secs(30);
 const NOT_EXECUTED: [&str; 3] = ["-CLUSTERDOWN", "-MISCONF", "-TRYAGAIN"];
 
 /// The history of all clients.
-pub(super) struct Clients {
+pub(crate) struct Clients {
     port: u16,
     nodes: u64,
     started: Instant,
@@ -35,7 +35,7 @@ pub(super) struct Clients {
 }
 
 /// Stops the clients when it is dropped, also during a panic.
-pub(super) struct Stop<'a>(pub(super) &'a AtomicBool);
+pub(crate) struct Stop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for Stop<'_> {
     fn drop(&mut self) {
@@ -45,7 +45,7 @@ impl Drop for Stop<'_> {
 
 impl Clients {
     /// Clients of `nodes` servers on consecutive ports, starting at `port`.
-    pub(super) fn new(port: u16, nodes: u64) -> Self {
+    pub(crate) fn new(port: u16, nodes: u64) -> Self {
         Self {
             port,
             nodes,
@@ -59,7 +59,7 @@ impl Clients {
     }
 
     /// Starts the clients. They stop when the returned guard is dropped.
-    pub(super) fn start<'scope>(
+    pub(crate) fn start<'scope>(
         &'scope self,
         scope: &'scope Scope<'scope, '_>,
         seed: u64,
@@ -72,7 +72,7 @@ impl Clients {
     }
 
     /// The number of operations that completed successfully.
-    pub(super) fn completed(&self) -> u64 {
+    pub(crate) fn completed(&self) -> u64 {
         self.completed.load(Ordering::Relaxed)
     }
 
@@ -160,7 +160,7 @@ impl Clients {
     }
 
     /// Reads every key at a node, which must have recovered.
-    pub(super) fn read_all(&self, port: u16) {
+    pub(crate) fn read_all(&self, port: u16) {
         let started = Instant::now();
         let mut process = self.process();
         let mut client = None;
@@ -188,7 +188,7 @@ impl Clients {
     }
 
     /// Panics unless the history is linearizable. A violating history is kept for `concord check`.
-    pub(super) fn assert_linearizable(self, dir: &Path, seed: u64) {
+    pub(crate) fn assert_linearizable(self, dir: &Path, seed: u64) {
         let history = self.recorder.into_inner().expect("a history");
         let operations = history.finish();
         let model = KeyValue::new(Value::Nil);

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::{Client, Process, Server, TIMEOUT, free_ports};
-use crate::common::temp_dir;
-use crate::common::tools::{NODE, PYTHON, REDIS_SERVER, Tool};
+use testkit::tools::{NODE, PYTHON, REDIS_SERVER, Tool};
+
+use crate::harness::{Client, Process, Server, TIMEOUT, call, free_ports, temp_dir};
 
 /// Each package, with its interpreter and the script that uses it.
 const APPLICATIONS: [(&str, Tool, &str); 5] = [
@@ -70,8 +70,7 @@ fn redis_server(dir: &Path, port: u16) -> Option<Server> {
     let mut command = REDIS_SERVER.command()?;
     command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
     let process = command.current_dir(dir).stdout(Stdio::null()).spawn().expect("a server");
-    let (server, started) =
-        (Server { process: Process(process), lines: std::sync::mpsc::channel().1 }, Instant::now());
+    let (server, started) = (Server::from(Process(process)), Instant::now());
     while Client::connect(port).is_none() {
         assert!(started.elapsed() < TIMEOUT, "redis-server does not listen");
         std::thread::sleep(Duration::from_millis(20));
@@ -86,7 +85,7 @@ fn assert_matches_redis(name: &str, script: &str) {
     let server = Server::start(&dir, &["--local", "3", "--port", &port.to_string()]);
     server.wait_for_line("stop all");
     let Some(_redis) = redis_server(&dir, port + 3) else { return };
-    super::lost::call(port + 1, &["XLEN", "ready"]);
+    call(port + 1, &["XLEN", "ready"]);
 
     let results = |port| {
         let outcome = run(NODE, script, port)?;

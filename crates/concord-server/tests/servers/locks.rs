@@ -1,14 +1,16 @@
-//! Mutual exclusion of a Redis lock library, verified by `concord check`.
+//! Mutual exclusion of a Redis lock library, verified by the linearizability checker.
 
 use std::fs::File;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use super::lost::call;
-use super::{Server, free_ports, signal};
-use crate::common::tools::PYTHON;
-use crate::common::{concord, temp_dir};
+use consistency::linearizable::replay;
+use consistency::model::OwnedMutex;
+use consistency::{Format, Limits, Verdict, check_linearizable, parse};
+use testkit::tools::PYTHON;
+
+use crate::harness::{Server, call, free_ports, signal, temp_dir};
 
 const SCRIPT: &str = "tests/data/clients/locks.py";
 
@@ -54,13 +56,18 @@ fn locks_stay_exclusive_under_kills_and_pauses() {
     let taken = text.lines().filter(|line| line.contains("\"ok\", \"f\": \"acquire\"")).count();
     let released = text.lines().filter(|line| line.contains("\"ok\", \"f\": \"release\"")).count();
     assert!(taken > 50 && released + 20 > taken, "{taken} taken, {released} released\n{errors}");
-    let checked = concord(&dir, &["check", "locks.jsonl", "--model", "owned-mutex", "--explain"]);
-    assert_eq!(checked.code, 0, "{checked:?}");
+
+    let events = parse(text.as_bytes(), Format::JsonLines).expect("a history");
+    let operations = events.operations(&OwnedMutex).expect("operations on locks");
+    match check_linearizable(&OwnedMutex, &operations, &Limits::default(), &mut || true) {
+        Verdict::Holds(order) => replay(&OwnedMutex, &operations, &order).expect("a valid order"),
+        verdict => panic!("{}: {verdict:?}", history.display()),
+    }
 }
 
 #[test]
 fn fencing_recipe_denies_token_to_former_holder() {
-    let page = include_str!("../../../../concord-server/docs/recipes.md");
+    let page = include_str!("../../docs/recipes.md");
     let (_, recipe) = page.split_once("$ redis-cli EVAL \"").expect("the recipe");
     let (script, _) = recipe.split_once("\" 1 KEY OWNER").expect("its arguments");
 

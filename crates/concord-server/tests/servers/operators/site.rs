@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use super::super::{Client, SERVER, free_ports, signal};
+use crate::harness::{Client, SERVER, free_ports, signal};
 
 /// The number of machines. A machine's index determines its port.
 pub(super) const MACHINES: usize = 5;

@@ -4,9 +4,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Scope;
 use std::time::{Duration, Instant};
 
-use super::super::Client;
-use super::super::clients::Stop;
 use super::MACHINES;
+use crate::harness::{Client, Stop};
 
 const LEASE: Duration = Duration::from_millis(1_500);
 /// The maximum delay of an expiry. A new leader resumes the clock from the last log entry, and

@@ -7,10 +7,10 @@ use std::fs;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-use super::super::Client;
 use super::blackhole::Blackhole;
 use super::site::{MACHINES, Node, copy};
 use super::{INITIAL_MEMBERS, Operator};
+use crate::harness::Client;
 
 pub(super) type Procedure = (&'static str, fn(&mut Operator) -> bool);
 

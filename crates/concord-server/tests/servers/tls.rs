@@ -3,53 +3,27 @@
 use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
-use std::path::Path;
 use std::time::Duration;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use runtime::{Stream, TlsClient};
+use testkit::tools::REDIS_CLI;
 
-use super::{Client, Server, ctl, free_ports};
-use crate::common::temp_dir;
-use crate::common::tools::REDIS_CLI;
-
-/// Writes a CA certificate, and a certificate and key for a node at this address.
-pub(super) fn write_certificates(dir: &Path, address: &str) {
-    let mut params = CertificateParams::new(Vec::new()).expect("names");
-    // OpenSSL treats a certificate as self-signed if it has the same name as its CA.
-    params.distinguished_name.push(DnType::CommonName, "shop");
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let key = KeyPair::generate().expect("a key");
-    let authority = CertifiedIssuer::self_signed(params, key).expect("an authority");
-
-    let key = KeyPair::generate().expect("a key");
-    let params = CertificateParams::new([address.to_owned()]).expect("an address");
-    let certificate = params.signed_by(&key, &authority).expect("a signature");
-
-    for (name, text) in [
-        ("ca.pem", authority.pem()),
-        ("node.pem", certificate.pem()),
-        ("node.key", key.serialize_pem()),
-    ] {
-        fs::write(dir.join(name), text).expect("a file");
-    }
-}
-
-pub(super) const FILES: [&str; 6] =
-    ["--tls-ca", "ca.pem", "--tls-cert", "node.pem", "--tls-key", "node.key"];
+use crate::harness::{
+    Client, Outcome, Server, TLS_OPTIONS, ctl, free_ports, run_server, temp_dir, write_certificates,
+};
 
 #[test]
 fn tls_cluster_serves_clients_and_rejects_plaintext() {
     let dir = temp_dir("serve-tls");
-    write_certificates(&dir, "127.0.0.1");
+    write_certificates(&dir, &["127.0.0.1".into()]);
     let port = free_ports();
     let number = port.to_string();
-    let arguments = [&["--local", "3", "--port", &number], &FILES[..]].concat();
+    let arguments = [&["--local", "3", "--port", &number], &TLS_OPTIONS[..]].concat();
     let server = Server::start(&dir, &arguments);
     let line = server.wait_for_line("connect to any of them");
-    assert!(line.ends_with("--tls --cacert ca.pem"), "{line}");
+    assert!(line.ends_with("--tls --cacert ca.crt"), "{line}");
 
-    let authority = dir.join("ca.pem");
+    let authority = dir.join("ca.crt");
     let tls = TlsClient::read(&authority).expect("an authority");
     let socket = TcpStream::connect(("127.0.0.1", port)).expect("a server");
     let timeout = Some(Duration::from_secs(20));
@@ -75,10 +49,10 @@ fn tls_cluster_serves_clients_and_rejects_plaintext() {
     let mut plain = Client::connect(port).expect("a connection");
     let reply = plain.call_lines(&["PING"]).expect("a reply");
     assert_eq!(reply, ["-ERR This port takes connections with TLS only"]);
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     assert!(code == 2 && text.contains("TLS only"), "{text}");
     let authority = authority.to_str().expect("a path");
-    let (text, code) = ctl(port, &["status", "--tls-ca", authority]);
+    let Outcome(code, text) = ctl(port, &["status", "--tls-ca", authority]);
     assert!(code == 0 && text.contains("leader"), "{text}");
 
     // Also test an unmodified client, if it is installed.
@@ -93,30 +67,30 @@ fn tls_cluster_serves_clients_and_rejects_plaintext() {
 #[test]
 fn tls_client_detects_plaintext_port() {
     let dir = temp_dir("serve-plain");
-    write_certificates(&dir, "127.0.0.1");
+    write_certificates(&dir, &["127.0.0.1".into()]);
     let port = free_ports();
     let server = Server::start(&dir, &["--port", &port.to_string()]);
     server.wait_for_line("connect with");
-    let authority = dir.join("ca.pem");
+    let authority = dir.join("ca.crt");
     let authority = authority.to_str().expect("a path");
-    let (text, code) = ctl(port, &["status", "--tls-ca", authority]);
+    let Outcome(code, text) = ctl(port, &["status", "--tls-ca", authority]);
     assert!(code == 2 && text.contains("does not speak TLS"), "{text}");
 }
 
 #[test]
 fn certificate_for_wrong_address_fails_startup() {
     let dir = temp_dir("serve-other");
-    write_certificates(&dir, "10.0.0.9");
-    let options = "tls-ca = \"ca.pem\"\ntls-cert = \"node.pem\"\ntls-key = \"node.key\"\n";
+    write_certificates(&dir, &["10.0.0.9".into()]);
+    let options = "tls-ca = \"ca.crt\"\ntls-cert = \"tls.crt\"\ntls-key = \"tls.key\"\n";
     fs::write(dir.join("node.toml"), options).expect("a file");
     // With `--until-eof`, a node that wrongly starts exits immediately.
     let arguments = ["serve", "--until-eof", "--config", "node.toml", "--port", "0"];
-    let output = super::run_server(&dir, &arguments);
+    let output = run_server(&dir, &arguments);
     assert!(
-        output.code == 2 && output.err.contains("node.pem: ") && output.err.contains("10.0.0.9"),
+        output.code == 2 && output.err.contains("tls.crt: ") && output.err.contains("10.0.0.9"),
         "{output:?}"
     );
 
-    let output = super::run_server(&dir, &["serve", "--tls-ca", "ca.pem"]);
+    let output = run_server(&dir, &["serve", "--tls-ca", "ca.crt"]);
     assert!(output.code == 2 && output.err.contains("--tls-cert"), "{output:?}");
 }

@@ -7,20 +7,28 @@ use std::process::{Command, Stdio};
 
 /// The name of a program, and the expected prefix of its `--version` output.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Tool(&'static str, &'static str);
+pub struct Tool(&'static str, &'static str);
 
-pub(crate) const NODE: Tool = Tool("node", "v");
-pub(crate) const PARALLEL: Tool = Tool("parallel", "GNU parallel");
-pub(crate) const PYTHON: Tool = Tool("python3", "Python 3");
-pub(crate) const REDIS_BENCHMARK: Tool = Tool("redis-benchmark", "redis-benchmark ");
-pub(crate) const REDIS_CLI: Tool = Tool("redis-cli", "redis-cli ");
-pub(crate) const REDIS_SERVER: Tool = Tool("redis-server", "Redis server v=7.0.");
-pub(crate) const SYSTEMD_ANALYZE: Tool = Tool("systemd-analyze", "systemd ");
+/// Node.js.
+pub const NODE: Tool = Tool("node", "v");
+/// GNU Parallel.
+pub const PARALLEL: Tool = Tool("parallel", "GNU parallel");
+/// Python 3.
+pub const PYTHON: Tool = Tool("python3", "Python 3");
+/// The load generator of Redis.
+pub const REDIS_BENCHMARK: Tool = Tool("redis-benchmark", "redis-benchmark ");
+/// The command-line client of Redis.
+pub const REDIS_CLI: Tool = Tool("redis-cli", "redis-cli ");
+/// Redis 7.0, whose replies the server matches.
+pub const REDIS_SERVER: Tool = Tool("redis-server", "Redis server v=7.0.");
+/// The checker of systemd units.
+pub const SYSTEMD_ANALYZE: Tool = Tool("systemd-analyze", "systemd ");
 
 impl Tool {
     /// A command that starts the tool. If the tool is absent, prints a line for CI and returns
     /// `None`.
-    pub(crate) fn command(self) -> Option<Command> {
+    #[must_use]
+    pub fn command(self) -> Option<Command> {
         let Self(name, version) = self;
         let reason = match Command::new(name).arg("--version").stdin(Stdio::null()).output() {
             Ok(output) if output.stdout.starts_with(version.as_bytes()) => {

@@ -1,107 +1,16 @@
-//! End-to-end tests of `concord serve`, with real processes, sockets and disks, and `kill -9`.
-
-mod applications;
-mod care;
-mod clients;
-mod guides;
-mod hosts;
-mod identity;
-mod journal;
-mod locks;
-mod long_steps;
-mod lost;
-mod operators;
-mod proxy;
-mod recovery;
-mod size;
-mod stored;
-mod tls;
-mod upgrade;
+//! End-to-end tests of `serve`, with real processes, sockets and disks, and `kill -9`.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read};
+use std::io::Read;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use testkit::process::{Process, TIMEOUT, reserve_port};
-use testkit::resp::Client;
+use testkit::tools::{NODE, PYTHON, REDIS_BENCHMARK, Tool};
 
-use crate::common::tools::{NODE, PYTHON, REDIS_BENCHMARK, Tool};
-use crate::common::{CONCORD, RunOutput, run, temp_dir};
-
-/// The server under test. CI selects the released `concord-server`; `concord` has the same
-/// commands.
-const SERVER: &str = match option_env!("TEST_CONCORD_SERVER") {
-    Some(path) => path,
-    None => CONCORD,
+use crate::harness::{
+    Client, Outcome, SERVER, Server, TIMEOUT, ctl, free_ports, run_server, signal, temp_dir,
 };
-
-/// Runs a command of the server's binary in `dir`.
-fn run_server(dir: &Path, arguments: &[&str]) -> RunOutput {
-    run(SERVER, dir, arguments)
-}
-
-/// A running server, which is killed when it is dropped. The nodes of a local cluster exit with it.
-struct Server {
-    process: Process,
-    lines: Receiver<String>,
-}
-
-impl Server {
-    fn start(dir: &Path, arguments: &[&str]) -> Self {
-        Self::start_binary(SERVER.as_ref(), dir, arguments)
-    }
-
-    fn start_binary(binary: &Path, dir: &Path, arguments: &[&str]) -> Self {
-        let mut process = Command::new(binary)
-            .arg("serve")
-            .args(arguments)
-            .current_dir(dir)
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("the binary runs");
-        let output = process.stdout.take().expect("an output");
-        let (sender, lines) = mpsc::channel();
-        std::thread::spawn(move || {
-            for line in BufReader::new(output).lines().map_while(Result::ok) {
-                let _ = sender.send(line);
-            }
-        });
-        Self { process: Process(process), lines }
-    }
-
-    /// Waits for the next output line that contains `text`.
-    fn wait_for_line(&self, text: &str) -> String {
-        loop {
-            let line = self.lines.recv_timeout(TIMEOUT).expect(text);
-            if line.contains(text) {
-                return line;
-            }
-        }
-    }
-
-    /// Sends SIGTERM, and returns the exit code.
-    fn terminate(&mut self) -> Option<i32> {
-        signal("-TERM", &self.process.id().to_string());
-        self.process.wait().expect("an exit status").code()
-    }
-}
-
-fn signal(signal: &str, process: &str) {
-    let sent = Command::new("kill").args([signal, process]).status();
-    assert!(sent.expect("`kill` runs").success());
-}
-
-/// Reserves five consecutive client ports, and their peer ports. Returns the first.
-fn free_ports() -> u16 {
-    // Peer ports are 1,000 above, so the candidates skip every second thousand.
-    let candidates = (20_000..30_000).step_by(10).filter(|port| port / 1_000 % 2 == 0);
-    let offsets: Vec<u16> = (0..5).chain(1_000..1_005).collect();
-    reserve_port(&candidates.collect::<Vec<u16>>(), &offsets)
-}
 
 /// A client operation on the list: a push or a read.
 struct Operation {
@@ -293,8 +202,12 @@ fn unmodified_clients_work() {
 fn data_survives_graceful_restart() {
     let dir = temp_dir("serve-stop");
     let port = free_ports();
-    // Both binaries can serve from the same data directory.
-    for (start_count, binary) in [(1, SERVER), (2, CONCORD), (3, SERVER)] {
+    // Both binaries can serve from the same data directory. Only CI supplies the second.
+    let concord = option_env!("TEST_CONCORD").unwrap_or_else(|| {
+        println!("tool absent: concord: its command `serve` was not tested");
+        SERVER
+    });
+    for (start_count, binary) in [(1, SERVER), (2, concord), (3, SERVER)] {
         let mut server =
             Server::start_binary(binary.as_ref(), &dir, &["--port", &port.to_string()]);
         server.wait_for_line("connect with");
@@ -330,13 +243,6 @@ fn invalid_member_options_are_rejected() {
     }
 }
 
-/// The output of `ctl`, and its exit code.
-fn ctl(port: u16, arguments: &[&str]) -> (String, i32) {
-    let address = format!("127.0.0.1:{port}");
-    let output = run_server(Path::new("."), &[&["ctl", "--server", &address], arguments].concat());
-    (output.out + &output.err, output.code)
-}
-
 #[test]
 fn join_leave_backup_and_restore_keep_keys() {
     let dir = temp_dir("serve-members");
@@ -354,26 +260,26 @@ fn join_leave_backup_and_restore_keep_keys() {
 
     // The second start needs only the data directory.
     assert_eq!(two.terminate(), Some(0));
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     assert!(text.contains("does not answer") && code == 1, "{text}");
     let mut two = Server::start(&dir, &["--data", "two"]);
     two.wait_for_line("connect with");
-    let (text, code) = ctl(port, &["transfer", "2"]);
+    let Outcome(code, text) = ctl(port, &["transfer", "2"]);
     assert_eq!((&*text, code), ("node 2 leads\n", 0));
     let backup = dir.join("keys.resp");
     let backup = backup.to_str().expect("a path");
-    assert_eq!(ctl(port, &["backup", backup]).1, 0);
+    assert_eq!(ctl(port, &["backup", backup]).0, 0);
 
-    let (text, code) = ctl(port, &["remove", "1"]);
+    let Outcome(code, text) = ctl(port, &["remove", "1"]);
     assert!(text.contains("was removed") && code == 0, "{text}");
     assert_eq!(one.terminate(), Some(0));
     let mut client = Client::connect(port + 1).expect("a server");
     let list = client.call_lines(&["LRANGE", "list", "0", "-1"]).expect("a reply");
     assert_eq!(list, ["*2", "$1", "a", "$1", "b"]);
-    let (text, code) = ctl(port + 1, &["restore", backup]);
+    let Outcome(code, text) = ctl(port + 1, &["restore", backup]);
     assert!(text.contains("has 1 keys") && code == 2, "{text}");
     client.call_lines(&["FLUSHALL"]).expect("a reply");
-    assert_eq!(ctl(port + 1, &["restore", backup]).1, 0);
+    assert_eq!(ctl(port + 1, &["restore", backup]).0, 0);
     assert_eq!(client.call_lines(&["LLEN", "list"]).expect("a reply"), [":2"]);
     assert_eq!(two.terminate(), Some(0));
 }

@@ -6,8 +6,10 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{Client, Process, SERVER, Server, TIMEOUT, ctl, free_ports, signal};
-use crate::common::temp_dir;
+use crate::harness::{
+    Client, Outcome, Process, SERVER, Server, TIMEOUT, ctl, free_ports, run_server, signal,
+    temp_dir,
+};
 
 #[test]
 fn server_survives_unwritable_log() {
@@ -23,7 +25,7 @@ fn server_survives_unwritable_log() {
         };
         let mut process = process.expect("the binary runs");
         drop((process.stdout.take(), process.stderr.take()));
-        let mut server = Server { process: Process(process), lines: std::sync::mpsc::channel().1 };
+        let mut server = Server::from(Process(process));
 
         let started = Instant::now();
         let mut client = loop {
@@ -73,12 +75,12 @@ fn leaderless_backup_fails_and_keeps_old_file() {
     let options = ["--node", "1", "--member", &members[0], "--member", &members[1]];
     let server = Server::start(&dir, &options);
     server.wait_for_line("connect with");
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     assert!(code == 1 && text.contains("no node leads"), "{code}: {text}");
 
     let file = dir.join("monday.resp");
     fs::write(&file, "a good backup").expect("a file");
-    let (text, code) = ctl(port, &["backup", file.to_str().expect("a path")]);
+    let Outcome(code, text) = ctl(port, &["backup", file.to_str().expect("a path")]);
     assert!(code == 2 && text.contains("no node leads"), "{code}: {text}");
     assert_eq!(fs::read_to_string(&file).expect("the file"), "a good backup");
     let mut names = fs::read_dir(&dir).expect("a directory").map(|it| it.expect("a file").path());
@@ -102,9 +104,9 @@ fn backup_after_restart_has_all_keys() {
 
     assert_eq!(server.terminate(), Some(0));
     let _server = start();
-    let (text, code) = ctl(port, &["backup", file]);
+    let Outcome(code, text) = ctl(port, &["backup", file]);
     assert_eq!(code, 0, "{text}");
-    let (text, _) = ctl(port, &["verify", file]);
+    let Outcome(_, text) = ctl(port, &["verify", file]);
     assert!(text.contains("intact, 3 commands"), "{text}");
 }
 
@@ -129,7 +131,7 @@ fn bind_error_distinguishes_client_and_peer_port() {
         .map(|port| TcpListener::bind(("127.0.0.1", port)).expect("a free port"));
     let start = |port: u16| {
         let member = format!("1=127.0.0.1:{port}");
-        super::run_server(&dir, &["serve", "--node", "1", "--member", &member])
+        run_server(&dir, &["serve", "--node", "1", "--member", &member])
     };
 
     let output = start(port);
@@ -147,6 +149,6 @@ fn ctl_without_password_suggests_password_file() {
     let port_text = port.to_string();
     let server = Server::start(&dir, &["--port", &port_text, "--password-file", "secret"]);
     server.wait_for_line("connect with");
-    let (text, code) = ctl(port, &["status"]);
+    let Outcome(code, text) = ctl(port, &["status"]);
     assert!(code == 2 && text.contains("--password-file"), "{code}: {text}");
 }

@@ -15,10 +15,7 @@ use std::time::{Duration, Instant};
 
 use testkit::Random;
 
-use super::clients::Clients;
-use super::proxy::Proxy;
-use super::{Client, SERVER, Server, free_ports, signal};
-use crate::common::temp_dir;
+use crate::harness::{Client, Clients, Proxy, SERVER, Server, free_ports, signal, temp_dir};
 
 const KINDS: [&str; 4] = ["kill", "pause", "one-way cut", "cut"];
 

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// A TCP proxy that forwards connections to another port.
-pub(super) struct Proxy {
-    pub(super) port: u16,
+pub(crate) struct Proxy {
+    pub(crate) port: u16,
     state: Arc<State>,
 }
 
@@ -26,7 +26,7 @@ struct State {
 
 impl Proxy {
     /// Starts a proxy to this port, which need not be listening yet.
-    pub(super) fn to(target: u16) -> Self {
+    pub(crate) fn to(target: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port for the proxy");
         let port = listener.local_addr().expect("an address").port();
         let state = Arc::new(State::default());
@@ -46,23 +46,23 @@ impl Proxy {
     }
 
     /// Sets the delay of all further messages.
-    pub(super) fn delay(&self, delay_ms: u64) {
+    pub(crate) fn delay(&self, delay_ms: u64) {
         self.state.delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    pub(super) fn cut(&self) {
+    pub(crate) fn cut(&self) {
         self.state.is_cut.store(true, Ordering::SeqCst);
     }
 
     /// Ends a cut. The blocked data arrives late, or is lost if `breaks` closes the connections.
-    pub(super) fn heal(&self, breaks: bool) {
+    pub(crate) fn heal(&self, breaks: bool) {
         let breaks = u64::from(breaks);
         self.state.breaks.fetch_add(breaks, Ordering::SeqCst);
         self.state.is_cut.store(false, Ordering::SeqCst);
     }
 
     /// The number of chunks that cuts have blocked so far.
-    pub(super) fn held(&self) -> u64 {
+    pub(crate) fn held(&self) -> u64 {
         self.state.held.load(Ordering::Relaxed)
     }
 }
