@@ -10,6 +10,7 @@ pub use crate::machine::{
     VALID_MS, block_ms, glob_matches, needs_memory, unsigned,
 };
 pub use crate::member::AddressBook;
+pub use crate::phrases::{NOT_LOGGED, NOT_READING, is_error};
 pub use crate::reply::first_len;
 
 #[doc(hidden)]

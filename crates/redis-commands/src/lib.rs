@@ -21,5 +21,7 @@ pub use member::Member;
 mod endpoint;
 pub use endpoint::Endpoint;
 
+mod phrases;
+
 mod reply;
 pub use reply::Replies;

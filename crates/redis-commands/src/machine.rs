@@ -57,6 +57,7 @@ use raft_core::Index;
 use redis_types::{Error, WRONG_TYPE, hash};
 
 use crate::member::AddressBook;
+use crate::phrases::{NOT_LOGGED, NOT_READING};
 use crate::{Calls, Eviction, Member, Replies};
 pub use command::Command;
 pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
@@ -204,7 +205,7 @@ impl Machine {
                     });
                     reply_if_error(outcome, &call, &mut out);
                 }
-                _ => out.error("ERR not a command that reads"),
+                _ => out.error(NOT_READING),
             }
         }
     }
@@ -373,7 +374,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
         if call[0] == SETTINGS && keys.rules() >= V5 {
             return keys.settings.execute(&call[1..], out);
         }
-        return out.error("ERR not a command of the log");
+        return out.error(NOT_LOGGED);
     };
     let outcome = check(spec, call, keys).and_then(|()| {
         // Earlier builds compare some names case-sensitively, and treat `ExpireAt` as `EXPIRE`.
@@ -390,7 +391,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
                 keys.signal_touched(spec, call);
                 outcome
             }
-            Run::Connection => Err("ERR not a command of the log"),
+            Run::Connection => Err(NOT_LOGGED),
         }
     });
     reply_if_error(outcome, call, out);

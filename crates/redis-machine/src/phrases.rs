@@ -1,6 +1,7 @@
-//! The parts of error replies that `ctl` reads, because their codes do not say enough. It also talks
-//! to servers of other releases, so they never change. Internal to the Concord workspace.
+//! The parts of error replies that `ctl` and the nodes read, because their codes do not say enough.
+//! They also come from other releases, so they never change. Internal to the Concord workspace.
 
+pub use redis_commands::internal::{NOT_LOGGED, NOT_READING, is_error};
 pub use replica::NO_RUNNING_MAJORITY;
 
 /// The command has certainly had no effect.

@@ -1,6 +1,8 @@
 //! Raft scenarios. Section numbers refer to Ongaro and Ousterhout, "In Search of an Understandable
 //! Consensus Algorithm" (extended version, 2014).
 
+use transport::phrases::LEADER;
+
 use super::raft_driver::Action::{Change, CutOff, Elected, Heal, Propose, Wait};
 use super::raft_driver::run;
 use super::{Chapter, Script, all_states_end_with, state_contains, text_contains};
@@ -28,7 +30,7 @@ pub(super) const ELECTION: Script = Script {
         },
         Chapter {
             title: "A majority elects the leader",
-            when: |event| text_contains(event, "is the leader"),
+            when: |event| event.new_role() == Some(LEADER),
             text: "With two of three votes, {3} becomes leader without waiting for the third. Any two majorities share a node, so term 1 cannot have a second leader. Its first log entry records the cluster's configuration.",
         },
         Chapter {
@@ -125,7 +127,7 @@ pub(super) const PARTITION: Script = Script {
         },
         Chapter {
             title: "Two leaders, in different terms",
-            when: |event| event.states().filter(|state| state.role == "the leader").count() == 2,
+            when: |event| event.states().filter(|state| state.role == LEADER).count() == 2,
             text: "The other three nodes miss the heartbeats and elect {4} for term 2, while {1} still acts as leader of term 1. This is safe: every majority includes a node that has seen term 2 and rejects {1}.",
         },
         Chapter {

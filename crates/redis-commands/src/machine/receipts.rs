@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::keyspace::Keyspace;
 use super::waits::{self, Client, unsigned};
 use super::{Args, V5, hash};
+use crate::phrases::NOT_LOGGED;
 use crate::{Calls, CallsBuilder, CommandSpec, Replies, find_command};
 
 /// How long a receipt is valid: long enough for a slow command to block first the leader and then a
@@ -165,7 +166,7 @@ impl Keyspace {
     pub(super) fn return_elements(&mut self, request: Args<'_>, out: &mut Replies<'_>) {
         let (Some(client), [_, _, _, name, key, elements @ ..]) = (waits::client(request), request)
         else {
-            return out.error("ERR not a command of the log");
+            return out.error(NOT_LOGGED);
         };
         let is_own = |entry: &u64| self.receipts.all[entry].client == client;
         let entry = self.receipts.entries_of(hash(key)).rfind(is_own);

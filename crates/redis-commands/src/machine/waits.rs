@@ -32,6 +32,7 @@ use transport::Bytes;
 use super::keyspace::Keyspace;
 use super::values::Typed;
 use super::{Args, Error, Machine, Ready, stream};
+use crate::phrases::NOT_LOGGED;
 use crate::{Calls, CallsBuilder, CommandSpec, Replies};
 use demand::{Demand, demands};
 
@@ -187,7 +188,7 @@ impl Keyspace {
         let (Some(client), Some(left_ms)) =
             (client(header), header.get(3).and_then(|it| unsigned(it)))
         else {
-            return out.error("ERR not a command of the log");
+            return out.error(NOT_LOGGED);
         };
 
         let (mode, begin) = (header.get(4).copied(), out.len());

@@ -18,6 +18,7 @@ use super::comparison::{COMPARE, Progress, Scan};
 use super::config::Options;
 use super::eviction::AccessTimes;
 use super::long_replies::LongReplies;
+use crate::phrases::NOT_LOGGED;
 use crate::{
     Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, News, Snapshot, find_command,
 };
@@ -200,7 +201,7 @@ impl Service {
         match calls.first_name()? {
             b"PART" => Some(self.long.borrow_mut().part(calls)),
             SETTINGS | b"RETURN" if self.machine.rules().0 < V5 => {
-                Some("-ERR not a command of the log\r\n".into())
+                Some(format!("-{NOT_LOGGED}\r\n").as_str().into())
             }
             name if name != COMPARE.as_bytes() => None,
             _ if self.machine.rules().0 < V5 => Some(format!("-{NOT_BEGUN}\r\n").as_str().into()),

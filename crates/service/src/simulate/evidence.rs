@@ -88,6 +88,8 @@ pub(super) fn fold(timeline: &Timeline) -> String {
 /// Normalizes a request or event line by removing all digits outside its node name and payload.
 fn client_pattern(text: &str) -> Option<String> {
     let (node, rest) = text.split_once(RECEIVES_REQUEST).or_else(|| text.split_once(EMITS))?;
+
+    // With a request ID, the quoted text is a payload, whose digits distinguish the requests.
     let has_id = without_digits(rest).contains(&without_digits(&format!("{:?}", RequestId(0))));
     let (head, payload) = match rest.split_once('"') {
         Some(parts) if has_id => parts,

@@ -7,15 +7,13 @@ use std::time::Duration;
 use redis_commands::internal::{RECEIPTS_MAX, VALID_MS, first_len};
 use transport::{Bytes, RequestId, Time};
 
+use crate::phrases::{NOT_LOGGED, is_error};
 use crate::{Calls, CallsBuilder, Event, find_command};
 
 const RECEIPT_LIFETIME: Duration = Duration::from_millis(VALID_MS);
 
 /// The maximum total size of the recent replies, excluding the latest.
 const RECENT_BYTES_MAX: usize = 16 << 20;
-
-/// The reply to `RETURN` before cluster version 5.
-const NOT_IN_VERSION: &[u8] = b"-ERR not a command of the log\r\n";
 
 /// The delay before a return is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -112,7 +110,8 @@ impl Returns {
     pub(super) fn on_response(&mut self, number: u64, response: &Event, now: Time) {
         let Some((until, popped)) = self.in_flight.remove(&number) else { return };
         match response {
-            Event::Done { replies, .. } if **replies == *NOT_IN_VERSION => {
+            // Before cluster version 5, there is no `RETURN`.
+            Event::Done { replies, .. } if is_error(replies, NOT_LOGGED) => {
                 self.due.push_front((now, until, Popped { has_receipt: false, ..popped }));
             }
             Event::Done { .. } => {}

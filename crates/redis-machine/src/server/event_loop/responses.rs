@@ -9,6 +9,7 @@ use super::long_replies::Response;
 use super::{EventLoop, LEADERLESS_MAX};
 use crate::node::ANNOUNCEMENT;
 use crate::node::relay::RELAY;
+use crate::phrases::{NOT_LOGGED, NOT_READING, is_error};
 use crate::server::channels;
 use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
@@ -17,10 +18,6 @@ use crate::server::subscribers;
 use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
 use crate::{Event, News, Refusal};
-
-/// The errors with which a leader running an earlier release rejects an unsupported command.
-const UNSUPPORTED_REPLIES: [&[u8]; 2] =
-    [b"-ERR not a command of the log\r\n", b"-ERR not a command that reads\r\n"];
 
 /// A subscriber with more pending output than this is disconnected.
 const SUBSCRIBER_BYTES_MAX: usize = 8 << 20;
@@ -104,7 +101,7 @@ impl EventLoop {
 
         match outcome {
             // The leader runs an earlier release.
-            Ok(replies) if UNSUPPORTED_REPLIES.contains(&&replies[..]) && !self.is_config(slot) => {
+            Ok(replies) if is_unsupported(&replies) && !self.is_config(slot) => {
                 self.end_with(slot, NOT_BEGUN);
             }
             Ok(replies) => self.write_response(slot, &replies),
@@ -292,4 +289,9 @@ impl EventLoop {
             }
         }
     }
+}
+
+/// Whether a leader that runs an earlier release has rejected a command that it lacks.
+fn is_unsupported(reply: &[u8]) -> bool {
+    is_error(reply, NOT_LOGGED) || is_error(reply, NOT_READING)
 }

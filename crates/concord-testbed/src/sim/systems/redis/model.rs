@@ -13,6 +13,7 @@
 use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
 use raft_core::Index;
+use redis_machine::phrases::{NOT_LOGGED, is_error};
 use redis_machine::{Calls, CallsBuilder, Command, Event, Machine, Refusal};
 use simulator::Violation;
 use transport::sorted::{SortedMap, SortedSet};
@@ -120,7 +121,7 @@ fn parse_tag(call: &[&[u8]]) -> Option<usize> {
 /// Whether a leader may give this error without a log entry, and so from an outdated state: memory
 /// is full, or the cluster version lacks an internal command. The request must have no effect.
 fn is_leaders_rejection(reply: &[u8]) -> bool {
-    reply.starts_with(b"-OOM") || reply == b"-ERR not a command of the log\r\n"
+    reply.starts_with(b"-OOM") || is_error(reply, NOT_LOGGED)
 }
 
 impl TrackedRequest {
