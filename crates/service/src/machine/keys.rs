@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raft_core::Command as _;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use transport::{Bytes, Time};
 
@@ -99,8 +100,29 @@ impl<'de> Deserialize<'de> for Keys {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut keys = Self::default();
         for (name, expiry, outcome) in Vec::deserialize(deserializer)? {
+            if keys.get(&name).is_some() {
+                return Err(D::Error::custom("a key occurs twice"));
+            }
             keys.insert(name, expiry, outcome);
         }
         Ok(keys)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::codec::{self, STATE_DEPTH_MAX};
+
+    #[test]
+    fn duplicate_key_is_rejected() {
+        let decode = |second: &str| {
+            let row =
+                |name, expiry| (Bytes::from(name), Time::from_nanos(expiry), Outcome::KeyTableFull);
+            let bytes = codec::encode(&vec![row("a", 1), row(second, 2)]).unwrap();
+            codec::decode_lenient::<Keys>(&bytes, STATE_DEPTH_MAX)
+        };
+        assert_eq!(decode("b").unwrap().len(), 2);
+        assert!(decode("a").unwrap_err().contains("a key occurs twice"));
     }
 }
