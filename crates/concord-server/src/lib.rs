@@ -19,6 +19,10 @@ mod program;
 mod serve;
 pub use serve::Serve;
 
+// Shared with the fuzz targets.
+#[doc(hidden)]
+pub mod backup_format;
+
 // Shared with the other commands of `concord`.
 #[doc(hidden)]
 pub mod exit;

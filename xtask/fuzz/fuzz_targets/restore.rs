@@ -8,11 +8,9 @@
 
 #![no_main]
 
-#[path = "../../../crates/concord-server/src/ctl/backup/format.rs"]
-mod format;
-
 use std::convert::Infallible;
 
+use concord_server::backup_format;
 use fuzz::{Store, words};
 use libfuzzer_sys::fuzz_target;
 use redis_machine::{RestoreDryRun, RestoreScan};
@@ -56,10 +54,10 @@ fn server_backup(text: &[u8]) {
 fn backup_file(commands: &[u8]) {
     let mut checksum = crc32fast::Hasher::new();
     checksum.update(commands);
-    let file = [commands, &format::trailer(commands.len() as u64, checksum)].concat();
+    let file = [commands, &backup_format::trailer(commands.len() as u64, checksum)].concat();
 
     let mut requests: Vec<Vec<Vec<u8>>> = Vec::new();
-    let trailer = format::each_command(&mut &file[..], &mut |request| {
+    let trailer = backup_format::each_command(&mut &file[..], &mut |request| {
         requests.push(request.iter().map(|word| word.to_vec()).collect());
         Ok(())
     });

@@ -1,7 +1,5 @@
 //! Backups: taking a snapshot, writing it to a file, and verifying such a file.
 
-mod format;
-
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Error, Write};
 use std::path::Path;
@@ -16,10 +14,9 @@ use super::members::members;
 use super::retry::{PAUSE, request_with_retries};
 use super::router::Router;
 use super::status;
+use crate::backup_format::{each_command, next_command, trailer};
 use crate::program;
 use crate::say::{log, say};
-pub(super) use format::{Sink, each_command};
-use format::{next_command, trailer};
 
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);

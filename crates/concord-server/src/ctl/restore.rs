@@ -21,9 +21,10 @@ use std::time::Instant;
 use indicatif::ProgressBar;
 use redis_machine::{Restore, RestoreDryRun, RestorePlan, RestoreScan};
 
-use super::backup::{self, Sink, Verified};
+use super::backup::{self, Verified};
 use super::client::{Client, Reply, encode, info};
 use super::retry::{PAUSE, TIMEOUT, request_with_retries};
+use crate::backup_format::{Sink, each_command};
 use crate::exit::BadInput;
 use crate::say::{log, say};
 
@@ -123,7 +124,7 @@ impl Backup {
         file.rewind()?;
 
         let bar = ProgressBar::new(self.verified.commands);
-        let end = backup::each_command(&mut file, &mut |request| {
+        let end = each_command(&mut file, &mut |request| {
             bar.inc(1);
             restore.read(request, &mut *sink)
         });

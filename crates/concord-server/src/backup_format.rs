@@ -8,8 +8,6 @@
 //! ```
 //!
 //! Backups of earlier releases have no checksum, and the text begins with `end`.
-//!
-//! A fuzz target includes this file, so it imports nothing from its crate.
 
 use std::io::{self, BufRead, Error, Read};
 use std::ops::Range;
@@ -21,7 +19,8 @@ const END: &str = "end of backup after";
 const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 
 /// Encodes the last command, for `len` preceding bytes with this checksum.
-pub(super) fn trailer(len: u64, sum: Hasher) -> Vec<u8> {
+#[must_use]
+pub fn trailer(len: u64, sum: Hasher) -> Vec<u8> {
     end(&text(len, Some(sum)))
 }
 
@@ -37,10 +36,10 @@ fn end(text: &str) -> Vec<u8> {
 }
 
 /// A callback for the commands of a backup.
-pub(crate) type Sink<'a> = &'a mut dyn FnMut(&[&[u8]]) -> io::Result<()>;
+pub type Sink<'a> = &'a mut dyn FnMut(&[&[u8]]) -> io::Result<()>;
 
 /// Visits every command but the trailer, verifies the trailer, and returns its text.
-pub(crate) fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Result<String> {
+pub fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Result<String> {
     let (mut len, mut sum) = (0, Hasher::new());
     loop {
         let Some(encoded) = next_command(file)? else {
@@ -65,23 +64,28 @@ pub(crate) fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Resu
 }
 
 /// A command in its RESP encoding.
-pub(super) struct Encoded {
+pub(crate) struct Encoded {
     bytes: Vec<u8>,
     args: Vec<Range<usize>>,
 }
 
 impl Encoded {
-    pub(super) fn args(&self) -> Vec<&[u8]> {
+    pub(crate) fn args(&self) -> Vec<&[u8]> {
         self.args.iter().map(|word| &self.bytes[word.clone()]).collect()
     }
 }
 
 /// The next command; `None` at the end of the file.
-pub(super) fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
+pub(crate) fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
     let (mut bytes, mut args) = (Vec::new(), Vec::new());
     let Some(count) = number(file, b'*', &mut bytes)? else {
         return Ok(None);
     };
+    // A server does not reply to an empty command, so a restore would wait in vain.
+    if count == 0 {
+        return Err(not_a_backup());
+    }
+
     for _ in 0..count {
         let len = number(file, b'$', &mut bytes)?.unwrap_or_default().saturating_add(2);
         let start = bytes.len();
@@ -104,7 +108,11 @@ fn number(file: &mut impl BufRead, kind: u8, out: &mut Vec<u8>) -> io::Result<Op
     let digits = line.strip_prefix(&[kind]).and_then(|line| line.strip_suffix(b"\r\n"));
     let digits = digits.and_then(|digits| std::str::from_utf8(digits).ok());
     let number = digits.and_then(|digits| digits.parse().ok());
-    number.map(Some).ok_or_else(|| Error::other("the file is not a backup"))
+    number.map(Some).ok_or_else(not_a_backup)
+}
+
+fn not_a_backup() -> Error {
+    Error::other("the file is not a backup")
 }
 
 #[cfg(test)]
@@ -139,6 +147,12 @@ mod tests {
             assert_eq!(read(&intact).expect("a complete backup"), 2);
             assert!(read(&[&intact[..], b"x"].concat()).is_err());
         }
+    }
+
+    #[test]
+    fn empty_command_is_rejected() {
+        let file = [&b"*0\r\n"[..], &end(&text(4, None))].concat();
+        assert_eq!(read(&file).unwrap_err().to_string(), "the file is not a backup");
     }
 
     #[test]
