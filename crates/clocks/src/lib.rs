@@ -8,10 +8,9 @@
 //! [membership]: crate::docs::membership
 //! [restarts]: crate::docs::restarts
 //! [serialization]: crate::docs::serialization
-//!
-// Rustdoc copies no images, so they are embedded. The first definition of a link wins.
 //! [`benches/README.md`]: # "A file of the repository"
 //!
+// Rustdoc copies no images, so they are embedded. The first definition of a link wins.
 #![doc = concat!("[plot]: data:image/svg+xml;base64,", include_str!("../merge.svg.base64"), "\n")]
 #![doc = concat!("[events]: data:image/svg+xml;base64,", include_str!("../docs/events.svg.base64"), "\n")]
 #![doc = include_str!("../README.md")]

@@ -19,6 +19,7 @@ pub mod lost_disk {}
 
 /// [`crates/concord-server/docs/deploy.md`]: # "A file of the repository"
 /// [`crates/replica/docs/upgrades.md`]: # "A file of the repository"
+/// [identity]: crate::docs::identity
 ///
 #[doc = include_str!("../docs/running.md")]
 pub mod running {}
