@@ -3,8 +3,8 @@
 
 #![no_main]
 
-use consistency::history::{Recorded, RecordedReader, parse_recorded, write_json_lines};
-use consistency::{Format, parse};
+use consistency::history::{Event, EventKind, Function, Recorded, RecordedReader, parse_recorded, write_json_lines};
+use consistency::{Format, Value, parse};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {
@@ -24,7 +24,8 @@ fuzz_target!(|data: &[u8]| {
         (Ok(Recorded::Operations(left)), Ok(Recorded::Operations(right))) => {
             assert_eq!(left, right);
             let text = write_json_lines(&left);
-            if !left.events().is_empty() && !left.is_sorted_by_time() {
+            let is_expressible = !left.iter().any(|event| is_transaction_without_steps(&event));
+            if is_expressible && !left.events().is_empty() && !left.is_sorted_by_time() {
                 assert_eq!(parse(text.as_bytes(), Format::JsonLines), Ok(left));
             }
         }
@@ -35,3 +36,8 @@ fuzz_target!(|data: &[u8]| {
         (left, right) => panic!("{left:?} {right:?}"),
     }
 });
+
+/// A file of completions can imply this invocation, which no file can contain.
+fn is_transaction_without_steps(event: &Event) -> bool {
+    (event.kind, &event.function, &event.value) == (EventKind::Invoke, &Function::Txn, &Value::Nil)
+}

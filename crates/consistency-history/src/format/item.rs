@@ -4,7 +4,7 @@ use alloc::{boxed::Box, vec::Vec};
 
 use super::{context::Context, simple_event::SimpleEvent, textbook};
 use crate::{
-    Error, Event, EventKind, ProcessId,
+    Error, Event, EventKind, Function, ProcessId, Value,
     history::{Marks, time_order::Layout},
     transactions::{MicroOperation, TransactionOutcome},
 };
@@ -48,6 +48,7 @@ impl Item {
     pub(super) const fn marks(&self) -> Marks {
         match self {
             Self::Event(.., marks) => *marks,
+            Self::TransactionEvent(part) if part.is_bare_ok() => Marks::NO_VALUE,
             _ => Marks::NONE,
         }
     }
@@ -62,6 +63,32 @@ pub(super) struct TransactionEvent {
     /// `None` for a fail, an info, and an ok without a value.
     pub(super) steps: Option<Vec<MicroOperation>>,
     pub(super) time_ns: Option<u64>,
+}
+
+impl TransactionEvent {
+    /// Whether this is an `ok` without a value.
+    const fn is_bare_ok(&self) -> bool {
+        matches!(self.kind, EventKind::Ok) && self.steps.is_none()
+    }
+
+    /// Reads the event as the completion of a message log transaction, which is a single operation.
+    /// Such a completion may omit its steps, and then looks like that of a database transaction.
+    fn to_completion(&self) -> Result<Event, Error> {
+        let has_steps = self.steps.as_ref().is_some_and(|steps| !steps.is_empty());
+        if has_steps || self.kind == EventKind::Invoke {
+            return Err(Error::Transaction { line: self.line });
+        }
+
+        Ok(Event {
+            process: self.process.unwrap_or_default(),
+            kind: if self.is_bare_ok() { EventKind::Info } else { self.kind },
+            function: Function::Txn,
+            key: None,
+            value: Value::Nil,
+            error: None,
+            time_ns: self.time_ns,
+        })
+    }
 }
 
 /// A step that names its session and transaction.
@@ -110,7 +137,7 @@ pub(super) fn only_events(
 ) -> Result<(), Error> {
     match item {
         Item::Event(line, event, _) => take(line, event),
-        Item::TransactionEvent(part) => Err(Error::Transaction { line: part.line }),
+        Item::TransactionEvent(part) => take(part.line, part.to_completion()?),
         Item::Whole(line, ..) | Item::Step(line, _) => Err(Error::Transaction { line }),
         Item::NumberedStep(step) => Err(Error::Transaction { line: step.line }),
         Item::TextbookLine(steps) => steps.iter().try_for_each(|step| step.each_event(take)),

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::indexed::IndexedMap;
 use crate::{
-    Error, Event, EventKind, Function, History, ProcessId, Value,
+    Error, Event, EventKind, History, ProcessId, Value,
     history::{Lines, Marks, table::EventTable, time_order::TimestampCheck},
     transactions::Transactions,
 };
@@ -179,19 +179,7 @@ impl Collector {
             (Self::Transactions(assembler), Item::Event(line, event, marks)) => {
                 assembler.take(without_steps(line, &event, marks)?)
             }
-            // The completion of a message log transaction may omit its steps.
-            (Self::Operations(events), Item::TransactionEvent(part))
-                if part.steps.as_ref().is_none_or(Vec::is_empty)
-                    && part.kind != EventKind::Invoke =>
-            {
-                let is_bare = part.kind == EventKind::Ok && part.steps.is_none();
-                let kind = if is_bare { EventKind::Info } else { part.kind };
-                let marks = if is_bare { Marks::NO_VALUE } else { Marks::NONE };
-                events.push(part.line, Event { kind, ..completion_of(&part) }, marks)
-            }
-            (Self::Operations(..), Item::TransactionEvent(part)) => {
-                Err(Error::Transaction { line: part.line })
-            }
+            (Self::Operations(events), item @ Item::TransactionEvent(_)) => events.take(item),
             (Self::Untimed(assembler), item) => assembler.take(item),
             (Self::Textbook(assembler), Item::TextbookLine(steps)) => {
                 assembler.extend(steps);
@@ -234,18 +222,6 @@ impl Collector {
             Self::Untimed(assembler) => assembler.finish().map(Recorded::Transactions),
             Self::Textbook(assembler) => assembler.finish(summary),
         }
-    }
-}
-
-fn completion_of(part: &TransactionEvent) -> Event {
-    Event {
-        process: part.process.unwrap_or_default(),
-        kind: part.kind,
-        function: Function::Txn,
-        key: None,
-        value: Value::Nil,
-        error: None,
-        time_ns: part.time_ns,
     }
 }
 

@@ -7,11 +7,14 @@ use objects::write_json_text;
 
 use crate::indexed::IndexedMap;
 use crate::{
-    Error, Event, EventKind, History, OperationId, ProcessId,
+    Error, Event, EventKind, Function, History, OperationId, ProcessId, Value,
     transactions::{MicroOperation, Transaction, TransactionOutcome, Transactions},
 };
 
 /// The history as JSON lines. [`parse`](crate::parse) gives an equal history. O(length).
+///
+/// The format cannot express a `txn` that is invoked without a `send` or a `poll`: that line denotes a
+/// database transaction, so `parse` rejects it.
 ///
 /// ```
 /// use consistency::history::{ProcessId, Recorder, write_json_lines};
@@ -51,7 +54,11 @@ fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Re
     if let Some(key) = &event.key {
         write!(out, ",\"key\":{key}")?;
     }
-    write!(out, ",\"value\":{}", event.value)?;
+    match (event.kind, &event.function, &event.value) {
+        // The parser requires a list here, and reads an empty one as nil.
+        (EventKind::Ok, Function::Txn, Value::Nil) => out.write_str(",\"value\":[]")?,
+        (.., value) => write!(out, ",\"value\":{value}")?,
+    }
     if let Some(error) = &event.error {
         write!(out, ",\"error\":{error}")?;
     }

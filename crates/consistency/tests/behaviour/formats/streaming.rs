@@ -1,7 +1,8 @@
 //! Tests of the streaming parser: results do not depend on chunk boundaries.
 
 use consistency::history::{
-    Event, Operations, OperationsBuilder, Reader, Recorded, parse_recorded, write_transactions,
+    Event, Operations, OperationsBuilder, Reader, Recorded, RecordedReader, parse_recorded,
+    write_json_lines, write_transactions,
 };
 use consistency::model::{CasRegister, KeyValue, Notation};
 use consistency::{Error, Format, Value, parse};
@@ -130,5 +131,27 @@ fn chunked_transactions_match_batch_parsing() {
             let again = parse_in_chunks(text.as_bytes(), Format::JsonLines, &[3, 50]);
             assert_eq!(again, render(parse_recorded(text.as_bytes(), Format::JsonLines)));
         }
+    }
+}
+
+#[test]
+fn all_readers_accept_message_completions_without_steps() {
+    for completion in [":fail", ":info :value nil", ":ok", ":ok :value []"] {
+        let text = format!(
+            "{{:process 0 :f :txn :type :invoke :value [[:send 1 2]]}}
+             {{:process 0 :f :txn :type {completion}}}"
+        );
+        let operations = |recorded| match recorded {
+            Ok(Recorded::Operations(history)) => history,
+            other => panic!("{completion}: {other:?}"),
+        };
+        let history = operations(parse_recorded(text.as_bytes(), Format::JepsenEdn));
+        assert_eq!(parse(text.as_bytes(), Format::JepsenEdn).as_ref(), Ok(&history));
+
+        let mut reader = RecordedReader::new(Format::JepsenEdn);
+        reader.feed_selected(text.as_bytes(), &mut |_| true).unwrap();
+        assert_eq!(operations(reader.finish_selected(&mut |_| true)), history);
+
+        assert_eq!(parse(write_json_lines(&history).as_bytes(), Format::JsonLines), Ok(history));
     }
 }
