@@ -8,8 +8,9 @@
 //! 2. The change must apply exactly once (otherwise `DOES NOT APPLY`).
 //! 3. The changed source must compile, because a compile error says nothing about the tests
 //!    (otherwise `DOES NOT COMPILE`).
-//! 4. The named test must fail within a minute (`KILLED`). Otherwise it passed (`SURVIVED`), hung
-//!    (`TIMED OUT`), or its binary exited for another reason (`CRASHED`).
+//! 4. The named test must fail within a minute, or three if it starts real processes (`KILLED`).
+//!    Otherwise it passed (`SURVIVED`), hung (`TIMED OUT`), or its binary exited for another reason
+//!    (`CRASHED`).
 //!
 //! A mutant without a named test must be detected by its simulation campaign.
 

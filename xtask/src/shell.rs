@@ -5,13 +5,13 @@ use std::ffi::OsStr;
 use std::io::{self, PipeReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 /// The exit status, combined standard output and error, and duration of a process.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// `None` if the process was killed on timeout.
+    /// `None` on timeout: the process was killed, or a child of it still holds its output open.
     pub(crate) status: Option<ExitStatus>,
     pub(crate) output: String,
     pub(crate) elapsed: Duration,
@@ -126,7 +126,7 @@ fn finish(
     });
     let status = match limit {
         None => Some(child.wait().map_err(failed)?),
-        Some(limit) => wait(&mut child, start, limit).map_err(failed)?,
+        Some(limit) => wait(&mut child, &output, start + limit).map_err(failed)?,
     };
 
     // A killed process may leave children that hold the pipe open, so do not wait for its output.
@@ -141,12 +141,19 @@ fn finish(
     })
 }
 
-fn wait(child: &mut Child, start: Instant, limit: Duration) -> io::Result<Option<ExitStatus>> {
+/// Waits until the child has exited and `reader` has reached the end of its output.
+fn wait<T>(
+    child: &mut Child,
+    reader: &JoinHandle<T>,
+    deadline: Instant,
+) -> io::Result<Option<ExitStatus>> {
     loop {
-        if let Some(status) = child.try_wait()? {
+        if let Some(status) = child.try_wait()?
+            && reader.is_finished()
+        {
             return Ok(Some(status));
         }
-        if start.elapsed() > limit {
+        if Instant::now() > deadline {
             child.kill()?;
             child.wait()?;
             return Ok(None);
@@ -243,5 +250,15 @@ mod tests {
         command.arg("-").stdin(Stdio::piped());
         let limit = Duration::from_millis(50);
         assert!(run(command, Some(limit)).unwrap().status.is_none());
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn timeout_covers_orphan_that_holds_output_open() {
+        // The orphan blocks until `_input` is dropped.
+        let (stdin, _input) = io::pipe().unwrap();
+        let mut command = Command::new("sh");
+        command.args(["-c", "exec 3<&0; cat <&3 &"]).stdin(stdin);
+        assert!(run(command, Some(Duration::from_millis(200))).unwrap().status.is_none());
     }
 }

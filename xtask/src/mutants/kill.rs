@@ -13,6 +13,10 @@ use crate::shell::{self, Run};
 /// The time limit of the named test.
 const TEST_LIMIT: Duration = Duration::from_secs(60);
 
+/// The limit of a test of real processes. It exceeds `testkit::process::TIMEOUT`, after which such
+/// a test fails and stops its servers.
+const PROCESS_TEST_LIMIT: Duration = Duration::from_secs(180);
+
 /// The result of a mutant. All but `Killed` are failures, with their evidence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
@@ -93,7 +97,14 @@ impl Program {
         let mut command = Command::new(&self.path);
         command.args([test.name.as_str(), "--exact"]).current_dir(&self.dir);
         command.env("CARGO_MANIFEST_DIR", &self.dir);
-        shell::run(command, Some(TEST_LIMIT))
+
+        let limit = match &test.binary {
+            TestBinary::File(name) if name == "processes" || name == "servers" => {
+                PROCESS_TEST_LIMIT
+            }
+            _ => TEST_LIMIT,
+        };
+        shell::run(command, Some(limit))
     }
 }
 
