@@ -3,7 +3,9 @@
 
 #![no_main]
 
-use consistency::history::{Event, EventKind, Function, Recorded, RecordedReader, parse_recorded, write_json_lines};
+use consistency::history::{
+    Event, EventKind, Function, Recorded, RecordedReader, parse_recorded, write_json_lines,
+};
 use consistency::{Format, Value, parse};
 use libfuzzer_sys::fuzz_target;
 
