@@ -4,11 +4,11 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::harness::{
-    Client, Outcome, Process, SERVER, Server, TIMEOUT, ctl, free_ports, run_server, signal,
-    temp_dir,
+    Client, Outcome, Process, SERVER, Server, ctl, free_ports, run_server, signal, temp_dir,
+    wait_for,
 };
 
 #[test]
@@ -27,13 +27,10 @@ fn server_survives_unwritable_log() {
         drop((process.stdout.take(), process.stderr.take()));
         let mut server = Server::from(Process(process));
 
-        let started = Instant::now();
-        let mut client = loop {
-            match Client::connect(port) {
-                Some(client) => break client,
-                None => assert!(started.elapsed() < TIMEOUT, "{name}: the server has not started"),
-            }
-        };
+        let mut client = wait_for(name, || {
+            assert_eq!(server.process.try_wait().expect("a status"), None, "{name}");
+            Client::connect(port)
+        });
 
         // An HTTP request makes the server log a warning.
         let mut http = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
