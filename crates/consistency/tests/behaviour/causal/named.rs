@@ -69,6 +69,17 @@ fn missed_causal_write_is_write_co_init_read() {
     assert_violates(&ops, Pram, "write-pram-init-read", &[0, 1, 2, 3]);
 }
 
+/// With more versions still to be read than writers, the checker finds covers in another way.
+#[test]
+fn missed_write_is_found_among_concurrent_versions() {
+    let concurrent_writes = [1, 2, 3].map(|value| w(0, 'x', value));
+    let violation = [w(1, 'x', 4), w(1, 'y', 1), r(2, 'y', 1), r(2, 'x', 0)];
+    let later_reads = [1, 2, 3].map(|value| r(2, 'x', value));
+
+    let ops = [&concurrent_writes[..], &violation, &later_reads].concat();
+    assert_violates(&ops, Causal, "write-co-init-read", &[3, 4, 5, 6]);
+}
+
 #[test]
 fn unwritten_value_is_thin_air_read() {
     for level in LEVELS {
