@@ -223,7 +223,7 @@ fn conflicting_forced_recovery_exits_before_serving() {
     set_paid(port + 1, "never");
     let first = start_expecting_exit(&dir, port, 1, &[1, 2, 3]);
     assert_exits_with(first, &["node 1 was rescued to go on without node 2", "Choose"]);
-    assert_eq!(two.process.wait().expect("the process exits").code(), Some(2));
+    assert_eq!(two.exit_code(), Some(2));
 
     // Following the message revives either one with its writes.
     for (node, node_port, value) in [(1, port, "twice"), (2, port + 1, "never")] {

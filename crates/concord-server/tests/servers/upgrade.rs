@@ -226,8 +226,7 @@ fn rolling_upgrade_keeps_data_in_any_order() {
                 assert_eq!(hosts.nodes[downgraded].terminate(), Some(0));
                 let mut earlier = hosts.launch(&old, downgraded);
                 if old_version < newest {
-                    let status = earlier.process.wait().expect("the process exits");
-                    assert_eq!(status.code(), Some(2), "{order:?}");
+                    assert_eq!(earlier.exit_code(), Some(2), "{order:?}");
                 } else {
                     // With the same cluster version, it accepts the directory.
                     earlier.wait_for_line("connect with");

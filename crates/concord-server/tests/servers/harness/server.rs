@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 
-use super::{Process, SERVER, TIMEOUT};
+use super::{Process, SERVER, TIMEOUT, wait_for};
 
 /// A running server, which is killed when it is dropped. The nodes of a local cluster exit with it.
 pub(crate) struct Server {
@@ -49,7 +49,12 @@ impl Server {
     /// Sends SIGTERM, and returns the exit code.
     pub(crate) fn terminate(&mut self) -> Option<i32> {
         signal("-TERM", &self.process.id().to_string());
-        self.process.wait().expect("an exit status").code()
+        self.exit_code()
+    }
+
+    /// Waits for the server to exit.
+    pub(crate) fn exit_code(&mut self) -> Option<i32> {
+        wait_for("the server's exit", || self.process.try_wait().expect("a status")).code()
     }
 }
 
