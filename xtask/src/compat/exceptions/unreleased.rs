@@ -38,6 +38,11 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
         ],
     },
     Change {
+        package: "consistency",
+        reason: "`monotonic-reads` wrongly held for reads of 1, 2, 1, and so did the test's oracle",
+        locations: &["long::causal::agreement::random_histories_match_brute_force"],
+    },
+    Change {
         package: "raft-core",
         reason: "the pacing of transfers changes the number of states",
         locations: &[
