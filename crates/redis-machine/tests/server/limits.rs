@@ -1,5 +1,7 @@
 //! Replicated settings, and pipelines and transactions that exceed resource limits.
 
+use std::io::Write;
+
 use super::cluster::serve_three;
 use super::serve;
 
@@ -57,6 +59,26 @@ fn long_pipeline_spans_several_entries() {
     let replies: Vec<&str> =
         replies.lines().filter(|line| !line.starts_with("-ERR script")).collect();
     assert_eq!(replies, [":1", ":2", ":3", ":0", ":4", "+PONG", "$1", "4"]);
+}
+
+// The server drains the socket of a blocked client. If one write then ends the backpressure of the
+// reply, no socket event prompts it to execute the next command.
+#[test]
+fn pipeline_resumes_after_backpressure() {
+    let node = serve(None, 100);
+    node.wait_for_upgrade();
+    let element = format!("${}\r\n{}\r\n", 1 << 20, "x".repeat(1 << 20));
+    let push = format!("*3\r\n$5\r\nLPUSH\r\n$1\r\nk\r\n{element}");
+
+    let mut client = node.connect();
+    // The socket's buffer may need several rounds to grow that large.
+    for _ in 0..10 {
+        client.write_all(b"BLPOP k 0\r\nPING\r\n").unwrap();
+        node.wait_for("blocked_clients:1\r\n");
+        node.assert_replies(push.as_bytes(), ":1\r\n");
+        super::cluster::read(&mut client, &format!("*2\r\n$1\r\nk\r\n{element}"));
+        super::cluster::read(&mut client, "+PONG\r\n");
+    }
 }
 
 #[test]
