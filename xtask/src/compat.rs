@@ -36,6 +36,9 @@ const NEWEST: &str = "01e0c4d9";
 const README_MODULE: &str =
     "#[cfg(doctest)]\nmod earlier_readme {\n    #![doc = include_str!(\"../README.md\")]\n}\n";
 
+/// A test requires this page to list every metric of the current sources, so it is not replaced.
+const METRICS_PAGE: &str = "crates/service/docs/monitoring.md";
+
 /// `cargo xtask compat`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example: cargo xtask compat --package quorum --package clocks")]
@@ -145,7 +148,8 @@ fn files(workspace: &Workspace, earlier: &EarlierWorkspace) -> Result<Files, Str
     let amendments = if is_first_release { AMENDMENTS } else { &[] };
     let mut files = mirror::files(workspace)?;
     // Tests read pages, and READMEs include other files, which may have moved since.
-    for file in earlier.files.iter().filter(|it| it.ends_with(".md") || it.ends_with(".rs.txt")) {
+    let pages = earlier.files.iter().filter(|it| it.ends_with(".md") || it.ends_with(".rs.txt"));
+    for file in pages.filter(|page| *page != METRICS_PAGE) {
         let bytes = fs::read(earlier.root.join(file));
         files.insert(file.clone(), bytes.map_err(|error| format!("{file}: {error}"))?);
     }
