@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::harness::{Client, Node, Site, wait_for};
+use crate::harness::{Client, Node, Site, memory_dir, wait_for};
 
 /// Longer than a handover may take on an idle cluster.
 const STEP: Duration = Duration::from_secs(4);
@@ -32,7 +32,7 @@ fn run_slow_script(leader: &mut Client) {
 
 #[test]
 fn stopped_leader_hands_over_after_slow_command() {
-    let site = Site::new();
+    let site = Site::in_dir(memory_dir());
     // The limit leaves room for a machine that slows down during the test.
     let mut nodes = [1, 2, 3].map(|node| site.member(node, site.ports, &["--step-limit", "50"]));
     nodes[0].wait("+OK", |node| node.request("CONFIG SET script-max-steps 10000000000"));

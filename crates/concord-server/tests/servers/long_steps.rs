@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::harness::{Client, Server, Stop, call, free_ports, temp_dir, wait_for_catch_up};
+use crate::harness::{Client, Server, Stop, call, free_ports, memory_dir, wait_for_catch_up};
 
 /// Twice the longest election timeout.
 const LONG: Duration = Duration::from_secs(2);
@@ -20,7 +20,8 @@ fn long_command_causes_no_election_or_errors() {
     let port = free_ports();
     // The limit allows for a machine that slows down during the test.
     let options = ["--local", "3", "--step-limit", "25", "--port", &port.to_string()];
-    let server = Server::start(&temp_dir("serve-long-step"), &options);
+    let dir = memory_dir();
+    let server = Server::start(dir.path(), &options);
     server.wait_for_line("stop all");
     let fill = "for n = 1, ARGV[1] do redis.call('ZADD', 'set', n, n) end";
     assert_eq!(call(port, &["EVAL", fill, "0", &MEMBERS.to_string()]), ["$-1"]);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::harness::{Client, SERVER, Stop, TIMEOUT, call, temp_dir};
+use crate::harness::{Client, SERVER, Stop, TIMEOUT, call, memory_dir, temp_dir};
 use crate::hosts::Hosts;
 
 const CLIENTS: usize = 64;
@@ -76,7 +76,8 @@ fn transfer_leadership(hosts: &Hosts, node: usize) {
 #[test]
 fn rolling_restart_fails_no_request() {
     let old = std::env::var_os("CONCORD_OLD").map_or(SERVER.into(), PathBuf::from);
-    let mut hosts = Hosts::start_binary(&old, temp_dir("serve-upgrade"), NODES);
+    let dir = memory_dir();
+    let mut hosts = Hosts::start_binary(&old, dir.path().to_owned(), NODES);
     for proxy in hosts.proxies.iter().flatten().flatten() {
         proxy.delay(DELAY_MS);
     }

@@ -16,7 +16,10 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn new() -> Self {
-        let root = tempfile::tempdir().expect("a directory");
+        Self::in_dir(tempfile::tempdir().expect("a directory"))
+    }
+
+    pub(crate) fn in_dir(root: TempDir) -> Self {
         Self { root, ports: [(); 3].map(|()| reserve_port()) }
     }
 
