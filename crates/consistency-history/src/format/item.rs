@@ -131,13 +131,18 @@ impl<F: FnMut(Item) -> Result<(), Error>> Sink for F {
 }
 
 /// Forwards events of single operations, and rejects transactions.
+///
+/// The first event determines the kind of a file, so a `txn` without steps completes a single
+/// operation only if it `follows_event`.
 pub(super) fn only_events(
     item: Item,
+    follows_event: bool,
     take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
 ) -> Result<(), Error> {
     match item {
         Item::Event(line, event, _) => take(line, event),
-        Item::TransactionEvent(part) => take(part.line, part.to_completion()?),
+        Item::TransactionEvent(part) if follows_event => take(part.line, part.to_completion()?),
+        Item::TransactionEvent(part) => Err(Error::Transaction { line: part.line }),
         Item::Whole(line, ..) | Item::Step(line, _) => Err(Error::Transaction { line }),
         Item::NumberedStep(step) => Err(Error::Transaction { line: step.line }),
         Item::TextbookLine(steps) => steps.iter().try_for_each(|step| step.each_event(take)),

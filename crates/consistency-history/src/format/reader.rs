@@ -58,13 +58,14 @@ const EAGER_BYTES: usize = 4096;
 #[derive(Debug)]
 pub struct Reader {
     chunks: Chunks,
+    has_events: bool,
 }
 
 impl Reader {
     /// Creates a reader of this format.
     #[must_use]
     pub fn new(format: Format) -> Self {
-        Self { chunks: Chunks::new(format) }
+        Self { chunks: Chunks::new(format), has_events: false }
     }
 
     /// Parses the next chunk, and passes each complete event with its line to `take`. An error of
@@ -78,7 +79,7 @@ impl Reader {
         bytes: &[u8],
         take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.chunks.feed(bytes, &mut |item: Item| only_events(item, take))
+        self.chunks.feed(bytes, &mut |item: Item| forward(item, &mut self.has_events, take))
     }
 
     /// Ends the input.
@@ -89,7 +90,7 @@ impl Reader {
         &mut self,
         take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.chunks.finish(&mut |item: Item| only_events(item, take))
+        self.chunks.finish(&mut |item: Item| forward(item, &mut self.has_events, take))
     }
 
     /// The number of skipped events or lines. See [`History::skipped`](crate::History::skipped).
@@ -97,6 +98,18 @@ impl Reader {
     pub const fn skipped(&self) -> u64 {
         self.chunks.state.skipped
     }
+}
+
+/// Passes an item's events to `take`, and records whether there were any.
+fn forward(
+    item: Item,
+    has_events: &mut bool,
+    take: &mut dyn FnMut(u64, Event) -> Result<(), Error>,
+) -> Result<(), Error> {
+    only_events(item, *has_events, &mut |line, event| {
+        *has_events = true;
+        take(line, event)
+    })
 }
 
 /// A streaming parser that builds a whole history, with the same result as

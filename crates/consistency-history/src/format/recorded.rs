@@ -84,6 +84,11 @@ impl Selection {
 }
 
 impl Events {
+    /// Whether any event was read, even a discarded one.
+    const fn has_begun(&self) -> bool {
+        !self.lines.is_empty() || self.selection.is_some()
+    }
+
     fn push(&mut self, line: u64, event: Event, marks: Marks) -> Result<(), Error> {
         self.table.push(line, event)?;
         self.table.mark_last(marks);
@@ -103,7 +108,7 @@ impl Events {
 impl Sink for Events {
     fn take(&mut self, item: Item) -> Result<(), Error> {
         let marks = item.marks();
-        only_events(item, &mut |line, event| self.push(line, event, marks))
+        only_events(item, self.has_begun(), &mut |line, event| self.push(line, event, marks))
     }
 
     #[inline]
@@ -199,11 +204,11 @@ impl Collector {
             *self = Self::Operations(Events::default());
         }
         let Self::Operations(events) = self else {
-            return only_events(item, &mut |_, _| Ok(()));
+            return only_events(item, false, &mut |_, _| Ok(()));
         };
 
         let marks = item.marks();
-        only_events(item, &mut |line, event| {
+        only_events(item, events.has_begun(), &mut |line, event| {
             let selection = events.selection.get_or_insert_default();
             if selection.keeps(line, &event, is_wanted)? {
                 events.push(line, event, marks)?;

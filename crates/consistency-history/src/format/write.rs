@@ -14,7 +14,8 @@ use crate::{
 /// The history as JSON lines. [`parse`](crate::parse) gives an equal history. O(length).
 ///
 /// The format cannot express a `txn` that is invoked without a `send` or a `poll`: that line denotes a
-/// database transaction, so `parse` rejects it.
+/// database transaction, so `parse` rejects it. If only the completion lacks them, `parse` ignores
+/// its key and error.
 ///
 /// ```
 /// use consistency::history::{ProcessId, Recorder, write_json_lines};

@@ -45,6 +45,10 @@ impl Lines {
         Self { unsorted: lines, ..Self::new() }
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.length == 0 && self.unsorted.is_empty()
+    }
+
     /// Adds the next line. A number below the previous line counts as the previous line.
     #[inline(always)]
     pub(crate) fn push(&mut self, line: u64) {

@@ -134,6 +134,33 @@ fn chunked_transactions_match_batch_parsing() {
     }
 }
 
+fn count_events(edn: &[u8]) -> Result<usize, Error> {
+    let mut count = 0;
+    let mut take = |_, _| {
+        count += 1;
+        Ok(())
+    };
+    let mut reader = Reader::new(Format::JepsenEdn);
+    edn.chunks(7).try_for_each(|chunk| reader.feed(chunk, &mut take))?;
+    reader.finish(&mut take)?;
+    Ok(count)
+}
+
+#[test]
+fn event_readers_reject_an_initial_transaction_completion() {
+    for completion in [":fail :value [[:append 1 2]]", ":info :value [[:w 1 2]]", ":fail", ":ok"] {
+        let text = format!("{{:process 0 :f :txn :type {completion}}}");
+        let rejection = Some(Error::Transaction { line: 1 });
+        assert_eq!(parse(text.as_bytes(), Format::JepsenEdn).err(), rejection, "{text}");
+        assert_eq!(count_events(text.as_bytes()).err(), rejection, "{text}");
+
+        let mut reader = RecordedReader::new(Format::JepsenEdn);
+        let fed = reader.feed_selected(text.as_bytes(), &mut |_| true);
+        let selected = fed.and_then(|()| reader.finish_selected(&mut |_| true));
+        assert_eq!(selected.err(), rejection, "{text}");
+    }
+}
+
 #[test]
 fn all_readers_accept_message_completions_without_steps() {
     for completion in [":fail", ":info :value nil", ":ok", ":ok :value []"] {
@@ -147,6 +174,7 @@ fn all_readers_accept_message_completions_without_steps() {
         };
         let history = operations(parse_recorded(text.as_bytes(), Format::JepsenEdn));
         assert_eq!(parse(text.as_bytes(), Format::JepsenEdn).as_ref(), Ok(&history));
+        assert_eq!(count_events(text.as_bytes()), Ok(2));
 
         let mut reader = RecordedReader::new(Format::JepsenEdn);
         reader.feed_selected(text.as_bytes(), &mut |_| true).unwrap();
