@@ -8,6 +8,7 @@ mod amendments;
 mod earlier;
 mod examples;
 mod exceptions;
+mod metrics;
 mod programs;
 mod upgrades;
 
@@ -35,9 +36,6 @@ const NEWEST: &str = "01e0c4d9";
 /// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =
     "#[cfg(doctest)]\nmod earlier_readme {\n    #![doc = include_str!(\"../README.md\")]\n}\n";
-
-/// A test requires this page to list every metric of the current sources, so it is not replaced.
-const METRICS_PAGE: &str = "crates/service/docs/monitoring.md";
 
 /// `cargo xtask compat`.
 #[derive(Debug, clap::Args)]
@@ -72,6 +70,11 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 
     let mut table = Table::new(&["package", "compiled", "passed", "excepted", "broken"]);
     let mut failures = 0;
+    for name in metrics::removed(&earlier.root, &workspace.root)? {
+        println!("BROKEN service: {} no longer lists `{name}`\n", metrics::PAGE);
+        failures += 1;
+    }
+
     for member in members {
         let outcome = if args.no_run {
             tree.check(member)?
@@ -149,7 +152,7 @@ fn files(workspace: &Workspace, earlier: &EarlierWorkspace) -> Result<Files, Str
     let mut files = mirror::files(workspace)?;
     // Tests read pages, and READMEs include other files, which may have moved since.
     let pages = earlier.files.iter().filter(|it| it.ends_with(".md") || it.ends_with(".rs.txt"));
-    for file in pages.filter(|page| *page != METRICS_PAGE) {
+    for file in pages.filter(|page| *page != metrics::PAGE) {
         let bytes = fs::read(earlier.root.join(file));
         files.insert(file.clone(), bytes.map_err(|error| format!("{file}: {error}"))?);
     }
