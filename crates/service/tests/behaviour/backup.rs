@@ -230,6 +230,7 @@ fn status_shows_origin_and_ignored_restore() {
     assert_eq!(sum(&Node::<Sums<2>>::start(empty.config(0)).unwrap(), 1), 0);
     let node = Node::start(empty.config(0).restore(&backup)).unwrap();
     wait("a warning", || has_warned(&node, "`Config::restore` is ignored"));
+    assert!(node.status().warnings.iter().any(|warning| warning.kind == "restore-ignored"));
     assert_eq!((node.status().origin, node.status().is_restore_ignored), (Origin::Empty, true));
 
     let restored = Cluster::new(1);

@@ -68,8 +68,10 @@ fn lossy_large_snapshot_never_replaces_log() {
     let cluster = Cluster::new(1);
     let node = Node::<Blobs<UNDECODABLE>>::start(cluster.config(0)).unwrap();
     fill(&node);
-    let is_reported = |warning: &String| warning.contains("no snapshot");
-    wait("a warning", || node.status().last_warning.as_ref().is_some_and(is_reported));
+    let is_reported = |warning: &service::Warning| {
+        warning.kind == "snapshot-undecodable" && warning.message.contains("no snapshot")
+    };
+    wait("a warning", || node.status().warnings.iter().any(is_reported));
     assert_eq!(node.status().snapshots_taken, 0);
     assert!(node.backup_blocking(Vec::new()).unwrap_err().to_string().contains("unknown item"));
 }

@@ -12,6 +12,7 @@ mod journal;
 mod large;
 #[cfg(unix)]
 mod lost_files;
+mod monitoring;
 mod nodes;
 #[cfg(feature = "simulate")]
 mod simulation;
