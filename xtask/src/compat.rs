@@ -70,17 +70,15 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 
     let mut table = Table::new(&["package", "compiled", "passed", "excepted", "broken"]);
     let mut failures = 0;
-    for name in metrics::removed(&earlier.root, &workspace.root)? {
-        println!("BROKEN service: {} no longer lists `{name}`\n", metrics::PAGE);
-        failures += 1;
-    }
-
     for member in members {
-        let outcome = if args.no_run {
+        let mut outcome = if args.no_run {
             tree.check(member)?
         } else {
             tree.run(member, &tree.root.join(member.dir(&earlier.root)))?
         };
+        if member.name == metrics::PACKAGE {
+            outcome.breaks.extend(metrics::breaks(&earlier.root, &workspace.root)?);
+        }
 
         let (unexpected, unused) =
             reconcile(&outcome.breaks, &exceptions(&member.name, &earlier.commit));

@@ -6,17 +6,22 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use super::programs::Break;
 use crate::workspace::read;
 
+pub(super) const PACKAGE: &str = "service";
 pub(super) const PAGE: &str = "crates/service/docs/monitoring.md";
 
-/// The names that the page lists in the earlier workspace, but not in the current one.
-pub(super) fn removed(earlier_root: &Path, current_root: &Path) -> Result<Vec<String>, String> {
+/// A break for each name that the page lists in the earlier workspace, but not in the current one.
+pub(super) fn breaks(earlier_root: &Path, current_root: &Path) -> Result<Vec<Break>, String> {
     let earlier = earlier_root.join(PAGE);
     if !earlier.exists() {
         return Ok(Vec::new());
     }
-    Ok(missing_names(&read(&earlier)?, &read(&current_root.join(PAGE))?))
+
+    let missing = missing_names(&read(&earlier)?, &read(&current_root.join(PAGE))?);
+    let to_break = |name| Break { location: name, evidence: format!("{PAGE} no longer lists it") };
+    Ok(missing.into_iter().map(to_break).collect())
 }
 
 fn missing_names(earlier: &str, current: &str) -> Vec<String> {

@@ -38,10 +38,10 @@ pub(super) struct Outcome {
     pub(super) breaks: Vec<Break>,
 }
 
-/// A target that fails to compile, or a test that fails.
+/// A target that fails to compile, a test that fails, or a removed metric or warning kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Break {
-    /// `program`, `program::path::of::test` or `README.md::(line 12)`.
+    /// `program`, `program::path::of::test`, `README.md::(line 12)`, or the removed name.
     pub(super) location: String,
     /// The output of the compiler or the test.
     pub(super) evidence: String,
