@@ -21,7 +21,7 @@ fn long_command_causes_no_election_or_errors() {
     // The limit allows for a machine that slows down during the test.
     let options = ["--local", "3", "--step-limit", "25", "--port", &port.to_string()];
     let dir = memory_dir();
-    let server = Server::start(dir.path(), &options);
+    let mut server = Server::start(dir.path(), &options);
     server.wait_for_line("stop all");
     let fill = "for n = 1, ARGV[1] do redis.call('ZADD', 'set', n, n) end";
     assert_eq!(call(port, &["EVAL", fill, "0", &MEMBERS.to_string()]), ["$-1"]);
@@ -63,4 +63,7 @@ fn long_command_causes_no_election_or_errors() {
     });
 
     assert_eq!([0, 1, 2].map(|node| term(port + node)), [(); 3].map(|()| before.clone()));
+
+    // Unlike a drop, this waits for the nodes, which must exit before their directory is removed.
+    server.terminate();
 }

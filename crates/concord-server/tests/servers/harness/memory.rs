@@ -11,10 +11,11 @@ const TMPFS: &str = "/dev/shm";
 /// Room for the preallocated logs of several clusters. A container may have only 64 MiB.
 const FREE_KIB_MIN: u64 = 512 << 10;
 
-/// A new directory on tmpfs, or on disk if the system has no room there.
+/// A new directory on tmpfs, or on disk if the system has no room there. It is removed after a
+/// failure too, because it would hold memory until the next reboot.
 pub(crate) fn memory_dir() -> TempDir {
     let has_room = free_kib().is_some_and(|free| free >= FREE_KIB_MIN);
-    let in_memory = has_room.then(|| TempDir::new_in(TMPFS).ok()).flatten();
+    let in_memory = has_room.then(|| TempDir::with_prefix_in("concord-", TMPFS).ok()).flatten();
     in_memory.unwrap_or_else(|| TempDir::new().expect("a directory"))
 }
 
