@@ -257,7 +257,8 @@ mod tests {
     /// Covers the whole pipeline in one test, because minimization dominates the running time.
     #[test]
     fn minimized_failure_replays_to_same_hash() {
-        forbid_commits_above(6);
+        // An attempt that does not fail runs to its end. With a low limit, few do.
+        forbid_commits_above(2);
         let scenario = Scenario {
             protocol: Protocol::Raft,
             nodes: 3,
@@ -270,7 +271,7 @@ mod tests {
         };
 
         let artefact = Artefact::of_seed(&scenario, 3).expect("the scenario runs");
-        let mut artefact = artefact.expect("more than 6 commits");
+        let mut artefact = artefact.expect("more than 2 commits");
         assert_eq!(artefact.violation.rule, "planted");
         assert!(artefact.case.fixed.as_ref().is_some_and(|setup| setup.is_thorough));
 
@@ -278,7 +279,7 @@ mod tests {
         let (found, shown) = (&artefact.found, &artefact.shown);
         assert!(shown.choices < found.choices / 2, "{found:?}, {shown:?}");
         assert_eq!(artefact.shown.faults, 0, "no fault was needed");
-        assert!(artefact.shown.nodes < 3 && artefact.shown.operations < 40);
+        assert!(artefact.shown.nodes < 3 && artefact.shown.operations < 5);
         assert!(artefact.timeline.iter().any(|line| line.contains("violation of planted")));
         assert_eq!(artefact.states.len(), artefact.shown.nodes as usize);
         assert!(artefact.states.iter().all(|state| state.contains("members")));

@@ -63,7 +63,7 @@ fn scan_resumes_on_another_node() {
 
     let (mut cursor, mut found) = ("0".to_owned(), std::collections::BTreeSet::new());
     for round in 1.. {
-        let reply = read(&machine, &["SCAN", &cursor, "COUNT", "100"]);
+        let reply = read(&machine, &["SCAN", &cursor, "COUNT", "200"]);
         cursor.clone_from(&reply[2]);
         found.extend(reply[4..].iter().filter(|line| line.starts_with("key ")).cloned());
         if cursor == "0" {
@@ -77,7 +77,7 @@ fn scan_resumes_on_another_node() {
         let mut snapshot = machine.snapshot();
         snapshot.by_ref().for_each(|command| next.load(&command));
         next.loaded(snapshot.index());
-        for number in 1..=200 {
+        for number in 1..=400 {
             let key = format!("new {round} {number}");
             apply(&mut next, snapshot.index().0 + number, &["SET", &key, "x"]);
         }

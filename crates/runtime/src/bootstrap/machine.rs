@@ -610,8 +610,8 @@ impl Machine {
 impl State {
     /// A checksum of the listed addresses, in any order. It is never 0.
     pub(crate) fn list_checksum(&self) -> u32 {
-        let mut sorted = self.list.clone();
-        sorted.sort();
+        let mut sorted: Vec<&str> = self.list.iter().map(String::as_str).collect();
+        sorted.sort_unstable();
         crc32fast::hash(sorted.join(",").as_bytes()).max(1)
     }
 

@@ -134,7 +134,9 @@ fn endless_steps_at_one_instant_fail() {
     let report = simulate(&[Mode::Correct, Mode::Wakes(5_000_000)], "none");
     assert_violates(&report, "contract", "n1 took over 4000000 steps at one instant: its timer");
 
-    let finite = test(campaign(&[Mode::Wakes(1_000_000)], "none")).simulate(0..1).unwrap();
+    // With a callback, the campaign does not repeat the seed to check its determinism.
+    let once = campaign(&[Mode::Wakes(1_000_000)], "none").after_run(|_, _| {});
+    let finite = test(once).simulate(0..1).unwrap();
     assert!(finite.holds(), "{finite}");
 }
 

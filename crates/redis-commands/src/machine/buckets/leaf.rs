@@ -141,6 +141,11 @@ impl Content {
 
     /// The length of the prefix that all keys share.
     fn common_len(&self) -> usize {
+        // A key may have megabytes, so it is not compared with itself.
+        if let [only] = &self.entries[..] {
+            return only.key().len();
+        }
+
         let [first, last] = [self.entries.first(), self.entries.last()];
         let [first, last] = [first, last].map(|entry| entry.map_or(&[][..], Entry::key));
         first.iter().zip(last).take_while(|(first, last)| first == last).count()
