@@ -1,4 +1,4 @@
-# The checks of .ci/run as parallel jobs, and the tests on other platforms and on Rust 1.89.
+# Every CI step, in parallel jobs, and the tests on other platforms and on Rust 1.89.
 name: CI
 
 on:
@@ -34,7 +34,7 @@ jobs:
           - name: long
             run: .ci/install && cargo xtask ci --only long-tests
           - name: simulation
-            run: cargo run --release -- sim && cargo xtask ci --only campaign,determinism
+            run: cargo run --release -- sim && cargo xtask ci --only campaign,sizes,determinism
           - name: binaries
             run: .ci/install && .ci/with-clients --only dist,processes,servers
           - name: platforms
@@ -65,6 +65,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup component add clippy rustfmt
       - uses: Swatinem/rust-cache@v2
+      - run: cargo run --bin demo
       - run: cargo run -- sim --seeds 20
       - run: cargo xtask ci
       - run: cargo bench -- --test

@@ -2,7 +2,7 @@
 //!
 //! The default steps are for every change, and need only the build of `cargo test`. `--all` adds
 //! the release builds, other configurations and the long tests. `--platforms` checks other
-//! compilers and targets, and `--package` one crate.
+//! compilers and targets, `--libraries` the core crates, and `--package` one crate.
 //!
 //! A failing step does not stop the others, so one run shows every failure. A missing optional tool
 //! is reported in the summary. A step that times out is killed and fails with its output so far, in
@@ -10,7 +10,7 @@
 //!
 //! The steps of a group run in parallel, because most would leave a core idle. Tests of real
 //! servers mostly wait for timers and disks, so the long tests and standalone builds run alongside
-//! them at a lower priority. The ordinary tests run alone.
+//! them at a lower priority. So does clippy beside the ordinary tests.
 
 mod campaigns;
 mod cargo;
@@ -33,6 +33,7 @@ use std::time::{Duration, Instant};
 use std::{process, thread};
 
 use crate::findings::Findings;
+use crate::scope::Scope;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
 use crate::{TaskResult, compat, dist, mutants};
@@ -59,6 +60,9 @@ pub(crate) struct Args {
     /// other packages.
     #[arg(long, short, value_name = "NAME", conflicts_with_all = ["all", "rest"])]
     package: Option<String>,
+    /// Check only the seven core crates, and the crates that they depend on.
+    #[arg(long, conflicts_with_all = ["all", "rest", "platforms", "package"])]
+    libraries: bool,
     /// Run N times as many seeds in the long tests.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
@@ -103,18 +107,21 @@ const TESTS: Step = step("tests", "every ordinary test passes", cargo::tests);
 const DOCTESTS: Step = step("doctests", "every documented example runs", cargo::doctests);
 const EXAMPLES: Step = step("examples", "every example program runs", examples::step);
 
+/// The steps that compile nothing.
+const STATIC_CHECKS: Group = &[
+    FORMAT,
+    step("layers", "each crate depends on lower layers only", layers::step),
+    step("defaults", "plain Cargo commands select all crates and features", defaults::step),
+    step("tidy", "files follow the naming and text conventions", tidy::step),
+    step("mutants-apply", "each mutant applies once, and its test exists", mutants::step),
+];
+
 /// The default steps of `cargo xtask ci`.
 const DEFAULT_STEPS: &[Group] = &[
-    &[
-        FORMAT,
-        step("layers", "each crate depends on lower layers only", layers::step),
-        step("defaults", "plain Cargo commands select all crates and features", defaults::step),
-        step("tidy", "files follow the naming and text conventions", tidy::step),
-        step("mutants-apply", "each mutant applies once, and its test exists", mutants::step),
-    ],
+    STATIC_CHECKS,
     &[COMPILE],
-    &[TESTS],
-    &[step("seeds", "every protocol passes a short campaign", campaigns::short), CLIPPY],
+    &[TESTS, CLIPPY],
+    &[step("seeds", "every protocol passes a short campaign", campaigns::short)],
 ];
 
 /// The steps that `--all` adds.
@@ -136,6 +143,7 @@ const EXTENDED_STEPS: &[Group] = &[
     ],
     &[
         step("campaign", "the main campaign passes", campaigns::step),
+        step("sizes", "campaigns on other cluster sizes pass", campaigns::sizes),
         step("processes", "reports, plans and campaigns work", processes::concord_step),
         step("compat", "the programs of the last release compile", compat::step),
         step(
@@ -155,13 +163,19 @@ const PLATFORMS: &[Group] = &[
         step("minimum-rust", "everything compiles with the oldest Rust", platforms::minimum_rust),
         step("windows", "everything compiles for Windows", platforms::windows),
     ],
-    &[step("macos", "everything compiles for macOS", platforms::macos)],
+    &[
+        step("macos", "everything compiles for macOS", platforms::macos),
+        step("portable", "the oldest Rust compiles the sources for Windows", platforms::portable),
+    ],
     &[step("wasm", "the no_std crates compile for wasm32", platforms::wasm)],
     &[
         step("bare-metal", "the no_std crates compile for Cortex-M4", platforms::bare_metal),
         step("poll-selector", "a cluster works without epoll", platforms::poll_selector),
     ],
 ];
+
+/// The steps of `--libraries`. The step `seeds` is omitted, because it builds every crate.
+const LIBRARIES: &[Group] = &[STATIC_CHECKS, &[COMPILE], &[TESTS, CLIPPY]];
 
 /// The steps of `--package`.
 const PACKAGE: &[Group] = &[
@@ -183,7 +197,11 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
     workspace.is_incremental = args.incremental;
-    workspace.focus = args.package.as_deref().map(|name| member(&workspace, name)).transpose()?;
+    workspace.scope = match &args.package {
+        Some(name) => Scope::Package(member(&workspace, name)?),
+        None if args.libraries => Scope::libraries(&workspace),
+        None => Scope::All,
+    };
 
     let limit = Duration::from_secs(60) * args.minutes_max.unwrap_or(MINUTES_MAX * args.times);
     let stop = || stop::descendants(process::id());
@@ -194,9 +212,13 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     }
 
     print!("\n{}", report::summary(&outcomes, start.elapsed()));
-    if !(args.all || args.rest || args.platforms) && args.package.is_none() && args.only.is_empty()
-    {
-        println!("{REST_HINT}");
+    let has_default_steps = !(args.all || args.rest || args.platforms) && args.only.is_empty();
+    match &workspace.scope {
+        Scope::All if has_default_steps => println!("{REST_HINT}"),
+        Scope::Libraries(names) => {
+            println!("That covers {} crates. `cargo xtask ci` checks them all.", names.len());
+        }
+        Scope::All | Scope::Package(_) => {}
     }
     Ok(!outcomes.iter().any(Outcome::has_failed))
 }
@@ -299,6 +321,8 @@ fn run_timed(step: &Step, workspace: &Workspace) -> Outcome {
 fn selected_groups(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
     let lists: &[&[Group]] = if args.package.is_some() {
         &[PACKAGE]
+    } else if args.libraries {
+        &[LIBRARIES]
     } else if args.rest {
         &[EXTENDED_STEPS]
     } else if args.platforms {
@@ -373,6 +397,15 @@ mod tests {
 
         let error = member(&Workspace::load().unwrap(), "clock").unwrap_err();
         assert!(error.contains("\"clock\"") && error.contains("clocks"), "{error}");
+    }
+
+    #[test]
+    fn libraries_option_omits_only_the_campaign() {
+        let mut expected = names(&[]).unwrap();
+        expected.retain(|name| *name != "seeds");
+        assert_eq!(names(&["--libraries"]).unwrap(), expected);
+        assert!(names(&["--libraries", "--all"]).is_err());
+        assert!(names(&["--libraries", "--only", "dist"]).is_err());
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
 use crate::ci::PROGRAMS;
-use crate::workspace::{Workspace, read};
+use crate::workspace::{SHARED_FEATURES, Workspace, read};
 use crate::{TaskResult, shell};
 
 /// `cargo xtask golden`.
@@ -83,11 +83,11 @@ fn update_command(
     let profile = PROGRAMS.iter().find(|(program, _)| *program == binary);
     command.args(profile.map(|(_, profile)| format!("--profile={profile}")));
     if args.package.is_empty() && profile.is_none() {
-        // Any other selection has other features, and would not share the build of `cargo test`.
         command.args(workspace.selection());
     } else {
         let packages = modules.iter().map(|module| format!("--package={}", module.package));
-        command.args(BTreeSet::from_iter(packages)).arg("--all-features");
+        let features = if profile.is_some() { "--all-features" } else { SHARED_FEATURES };
+        command.args(BTreeSet::from_iter(packages)).arg(features);
     }
 
     command.arg("--").args(modules.iter().map(|module| &module.filter));

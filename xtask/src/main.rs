@@ -15,6 +15,7 @@ mod integration;
 mod mirror;
 mod mutants;
 mod readme;
+mod scope;
 mod shell;
 mod sources;
 mod table;

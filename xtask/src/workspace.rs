@@ -7,12 +7,16 @@ use std::{env, fs};
 
 use serde::Deserialize;
 
+use crate::scope::Scope;
 use crate::{shell, sources};
 
 /// The package of the benchmarks.
 pub(crate) const BENCHES: &str = "benches";
 /// Enables all benchmarks, without the competing libraries.
 const SUITE: &str = "--features=benches/suite";
+
+/// Gives a selection of packages the features of the whole workspace, so that it shares that build.
+pub(crate) const SHARED_FEATURES: &str = "--package=workspace-features";
 
 /// The packages of the workspace, as `cargo metadata` describes them.
 #[derive(Debug, Deserialize)]
@@ -29,9 +33,8 @@ pub(crate) struct Workspace {
     /// Whether to compile incrementally, which the `dev` profile does not.
     #[serde(default)]
     pub(crate) is_incremental: bool,
-    /// The only package that the CI steps check, if they do not check all.
-    #[serde(default)]
-    pub(crate) focus: Option<String>,
+    #[serde(skip)]
+    pub(crate) scope: Scope,
 }
 
 const fn default_times() -> u32 {
@@ -108,32 +111,37 @@ impl Workspace {
         self.packages.iter().find(|package| package.name == name)
     }
 
-    /// Arguments that select the packages to check: the whole workspace, or only `focus`.
+    /// Arguments that select the packages of the scope.
     ///
-    /// The whole workspace gets no feature flags, so that it shares its build with a plain `cargo
-    /// test`. Dev-dependencies enable every feature, which the step `defaults` checks.
+    /// Every scope shares its build with a plain `cargo test`, which enables every feature of the
+    /// libraries. The step `defaults` checks that.
     pub(crate) fn selection(&self) -> Vec<String> {
-        match self.focus.as_deref() {
-            None => vec!["--workspace".to_owned()],
-            // Its other features only add competing libraries.
-            Some(BENCHES) => vec![format!("--package={BENCHES}"), SUITE.to_owned()],
-            Some(name) => vec![format!("--package={name}"), "--all-features".to_owned()],
+        if matches!(self.scope, Scope::All) {
+            return vec!["--workspace".to_owned()];
         }
+
+        let packages = self.selected().map(|package| format!("--package={}", package.name));
+        let mut selection: Vec<String> = packages.collect();
+        selection.push(SHARED_FEATURES.to_owned());
+        if self.scope.contains(BENCHES) {
+            // Its other features only add competing libraries.
+            selection.push(SUITE.to_owned());
+        }
+        selection
     }
 
     /// As [`selection`](Self::selection), with all benchmarks. Selecting only their package would
     /// change the features of shared dependencies, and compile those again.
     pub(crate) fn selection_with_benches(&self) -> Vec<String> {
-        match self.focus {
-            None => vec!["--workspace".to_owned(), SUITE.to_owned()],
-            Some(_) => self.selection(),
+        match self.scope {
+            Scope::All => vec!["--workspace".to_owned(), SUITE.to_owned()],
+            Scope::Libraries(_) | Scope::Package(_) => self.selection(),
         }
     }
 
     /// The packages of [`selection_with_benches`](Self::selection_with_benches).
     pub(crate) fn selected(&self) -> impl Iterator<Item = &Package> {
-        let focus = self.focus.as_ref();
-        self.packages.iter().filter(move |package| focus.is_none_or(|name| package.name == *name))
+        self.packages.iter().filter(|package| self.scope.contains(&package.name))
     }
 
     /// Whether plain Cargo commands select this package.

@@ -14,13 +14,17 @@ const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
 const OTHER_SIZE_SEEDS: u64 = 1_000;
 
 /// Cluster sizes and seeds for the protocol `redis`, whose seeds take far longer.
-const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("4", "200"), ("5", "700")];
+const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("3", "200"), ("4", "200")];
+const REDIS_FIVE_NODE_SEEDS: &str = "700";
+
+/// The Raft seeds that a plain `concord sim` runs.
+const RAFT_DEFAULT_SEEDS: u64 = 3_000;
 
 /// Seeds for each cluster size in the step `seeds`.
 const SHORT_SEEDS: u64 = 50;
 
 /// The CI step `seeds`: a few seconds of simulation on five nodes and on two, with debug assertions
-/// and overflow checks. The step `campaign` runs many more seeds of both sizes.
+/// and overflow checks. The steps `campaign` and `sizes` run many more seeds.
 pub(super) fn short(workspace: &Workspace) -> Findings {
     let run = || {
         let mut findings = Findings::default();
@@ -49,7 +53,7 @@ fn record_failures(campaigns: &[Campaign], context: &str, findings: &mut Finding
     }
 }
 
-/// The CI step `campaign`: a long campaign on five nodes, and shorter ones for other cluster sizes.
+/// The CI step `campaign`: a long campaign on five nodes.
 pub(super) fn step(workspace: &Workspace) -> Findings {
     main_job(workspace).into()
 }
@@ -59,6 +63,34 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
     let program = build(workspace, Profile::Release)?;
     let main = program.sim(&["--protocol", "core", "--seeds", &FIVE_NODE_SEEDS.to_string()])?;
     record_failures(&main, "5 nodes", &mut findings);
+    let redis = program.sim(&["--protocol", "redis", "--seeds", REDIS_FIVE_NODE_SEEDS])?;
+    record_failures(&redis, "5 nodes", &mut findings);
+
+    for campaign in &main {
+        findings.note(format!(
+            "{}: {} operations, {} faults",
+            campaign.protocol,
+            thousands(campaign.operations.ok),
+            thousands(campaign.faults_delivered())
+        ));
+    }
+    Ok(findings)
+}
+
+/// The CI step `sizes`, which complements a plain `concord sim`: the other cluster sizes, further
+/// seeds of Raft, and the classes in the guide of `concord cap`.
+pub(super) fn sizes(workspace: &Workspace) -> Findings {
+    other_sizes(workspace).into()
+}
+
+fn other_sizes(workspace: &Workspace) -> Result<Findings, String> {
+    let mut findings = Findings::default();
+    let program = build(workspace, Profile::Release)?;
+
+    let first = RAFT_DEFAULT_SEEDS.to_string();
+    let seeds = (FIVE_NODE_SEEDS - RAFT_DEFAULT_SEEDS).to_string();
+    let raft = program.sim(&["--protocol", "raft", "--first-seed", &first, "--seeds", &seeds])?;
+    record_failures(&raft, "5 nodes", &mut findings);
 
     let seeds = OTHER_SIZE_SEEDS.to_string();
     for nodes in OTHER_SIZES {
@@ -70,15 +102,6 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
         let campaigns =
             program.sim(&["--protocol", "redis", "--nodes", nodes, "--seeds", seeds])?;
         record_failures(&campaigns, &format!("{nodes} nodes"), &mut findings);
-    }
-
-    for campaign in &main {
-        findings.note(format!(
-            "{}: {} operations, {} faults",
-            campaign.protocol,
-            thousands(campaign.operations.ok),
-            thousands(campaign.faults_delivered())
-        ));
     }
 
     let page = read(&workspace.root.join(readme::CAP_PAGE))?;

@@ -13,9 +13,11 @@ use std::collections::BTreeSet;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 use std::{env, thread};
 
 use crate::findings::{Findings, TestCounts};
+use crate::scope::Scope;
 use crate::workspace::{BENCHES, Package, Workspace, read};
 use crate::{mutants, shell};
 
@@ -26,22 +28,31 @@ const BASELINE: &str =
 /// then on, and the command shares its build with those that select tests.
 const WITH_DEV_FEATURES: &str = "--example=vector_clock";
 
+/// Clippy runs beside the tests, and holds Cargo's build lock throughout. The tests need that lock
+/// only to start. If they miss this head start, the two steps merely run one after the other.
+const TESTS_HEAD_START: Duration = Duration::from_secs(5);
+
 pub(super) fn format(workspace: &Workspace) -> Findings {
     if !shell::succeeds(workspace.cargo(&["fmt", "--version"])) {
         return not_run("rustfmt: formatting was not checked");
     }
     let mut findings = Findings::default();
-    let packages = workspace.focus.as_ref().map_or("--all".to_owned(), |it| format!("-p={it}"));
-    findings.expect(shell::check(workspace.cargo(&["fmt", "--check", &packages])));
+    let mut command = workspace.cargo(&["fmt", "--check"]);
+    match workspace.scope {
+        Scope::All => command.arg("--all"),
+        _ => command.args(workspace.selected().map(|package| format!("-p={}", package.name))),
+    };
+    findings.expect(shell::check(command));
     findings
 }
 
 /// Lints the libraries and programs. For one package, it lints all targets.
 pub(super) fn clippy(workspace: &Workspace) -> Findings {
-    if workspace.focus.is_some() {
+    if matches!(workspace.scope, Scope::Package(_)) {
         return lint(workspace, &all_targets(workspace));
     }
 
+    thread::sleep(TESTS_HEAD_START);
     lint(workspace, &[with(workspace.selection(), &["--lib", "--bins", WITH_DEV_FEATURES])])
 }
 
@@ -112,7 +123,7 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     for selection in selections {
         let mut command = with_huge_pages(workspace.cargo(&["clippy", "--quiet", "--keep-going"]));
         command.args(selection).args(["--", "-D", "warnings"]);
-        findings.expect(shell::check(command));
+        findings.expect(shell::check(shell::low_priority(command)));
     }
     findings
 }
@@ -166,8 +177,8 @@ pub(super) fn compile(workspace: &Workspace) -> Findings {
 
 /// Selects the targets with a test harness; plain `cargo test` would include others.
 fn ordinary(workspace: &Workspace) -> Vec<String> {
-    match workspace.focus.as_deref() {
-        Some(BENCHES) => with(workspace.selection(), &BENCHES_TESTS),
+    match &workspace.scope {
+        Scope::Package(name) if name == BENCHES => with(workspace.selection(), &BENCHES_TESTS),
         _ => with(workspace.selection(), &["--tests"]),
     }
 }

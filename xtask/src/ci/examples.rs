@@ -23,13 +23,17 @@ const EXAMPLES: &str = "service-examples";
 /// The tests of [`EXAMPLES`], which the ordinary test run omits.
 const TESTS: [&str; 3] = ["--test=ledger", "--example=store", "--example=raft_tokio"];
 
+/// The files that recommend examples to a new user.
+const FIRST_TEXTS: [&str; 2] = ["README.md", "crates/concord-demo/src/main.rs"];
+
 const LIMIT: Duration = Duration::from_secs(300);
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let readme = read(&workspace.root.join("README.md"));
     let all = examples(workspace.packages.iter());
-    findings.expect(readme.and_then(|readme| check_names(&all, NOT_RUN, &readme)));
+    let texts: Result<String, _> =
+        FIRST_TEXTS.iter().map(|file| read(&workspace.root.join(file))).collect();
+    findings.expect(texts.and_then(|texts| check_names(&all, NOT_RUN, &texts)));
 
     let mut examples = examples(workspace.selected());
     examples.retain(|example| !NOT_RUN.contains(example));
@@ -71,12 +75,12 @@ fn examples<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<Example<'a>>
     examples
 }
 
-/// Checks that names are unique, and that every skipped example and every one in the top README
+/// Checks that names are unique, and that every skipped example and every one that `text` runs
 /// exists.
 fn check_names(
     examples: &[Example<'_>],
     skipped: &[Example<'_>],
-    readme: &str,
+    text: &str,
 ) -> Result<(), String> {
     for (index, (package, name)) in examples.iter().enumerate() {
         if let Some((other, _)) = examples[..index].iter().find(|(_, other)| other == name) {
@@ -84,7 +88,15 @@ fn check_names(
         }
     }
 
-    let words: Vec<&str> = readme.split([' ', '`', '\n']).collect();
+    let words: Vec<&str> = text.split([' ', '`', '\n']).collect();
+    for words in words.windows(3) {
+        if let ["run", "--example", name] = *words
+            && examples.iter().all(|(_, other)| *other != name)
+        {
+            return Err(format!("there is no example {name}"));
+        }
+    }
+
     let shown = words.windows(4).filter_map(|words| match *words {
         ["-p", package, "--example", name] => Some((package, name)),
         _ => None,
@@ -118,6 +130,9 @@ mod tests {
         let unknown = Err("b has no example two".to_owned());
         assert_eq!(check_names(&examples[..1], &[], readme), unknown);
         assert_eq!(check_names(&examples[..1], &[("b", "two")], ""), unknown);
+        let unknown = Err("there is no example three".to_owned());
+        assert_eq!(check_names(&examples, &[], "`cargo run --example three`"), unknown);
+        assert_eq!(check_names(&examples, &[], "`cargo run --example two`"), Ok(()));
         let duplicate = Err("a and b both have an example one".to_owned());
         assert_eq!(check_names(&[("a", "one"), ("b", "one")], &[], ""), duplicate);
     }

@@ -29,6 +29,7 @@ const TOP_LAYER: u8 = 9;
 const LAYERS: &[(u8, &str, Role)] = &[
     (9, "xtask", Role::Other),
     (9, "benches", Role::Other),
+    (9, "workspace-features", Role::Other),
     (8, "concord", Role::Other),
     (7, "concord-testbed", Role::Other),
     (6, "concord-harness", Role::Other),
@@ -38,6 +39,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
     (5, "redis-machine", Role::Other),
     (5, "service", Role::Other),
     (4, "checker", Role::Other),
+    (4, "concord-demo", Role::Other),
     (4, "kv", Role::Other),
     (4, "planner", Role::Environment),
     (4, "redis-commands", Role::Other),

@@ -41,6 +41,18 @@ pub(super) fn minimum_rust(workspace: &Workspace) -> Findings {
     run().into()
 }
 
+/// The CI step `portable`: one check of the libraries and programs, with the oldest compiler and for
+/// Windows. The steps `minimum-rust`, `windows` and `macos` also check the tests.
+pub(super) fn portable(workspace: &Workspace) -> Findings {
+    let run = || {
+        let mut command = Toolchain::find(workspace, "minimum")?.check(&workspace.selection());
+        let without_c = ring_override(&read(&workspace.root.join("Cargo.lock"))?, WINDOWS)?;
+        command.args(["--target", WINDOWS, "--config", &without_c]);
+        deny_warnings(command).map(|()| passed(WINDOWS))
+    };
+    run().into()
+}
+
 /// The CI step `windows`.
 pub(super) fn windows(workspace: &Workspace) -> Findings {
     operating_system(workspace, WINDOWS).into()
@@ -198,7 +210,7 @@ mod tests {
     fn missing_toolchain_fails_the_step() {
         let mut workspace = Workspace::load().unwrap();
         workspace.root.push("xtask");
-        for step in [minimum_rust, windows, macos, wasm, bare_metal] {
+        for step in [minimum_rust, portable, windows, macos, wasm, bare_metal] {
             let findings = step(&workspace);
             assert!(findings.failures[0].contains("run .ci/toolchains"), "{findings:?}");
         }

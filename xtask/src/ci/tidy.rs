@@ -47,8 +47,12 @@ const FORBIDDEN: &[(&str, &str)] = &[
     (concat!("=====", "==="), "a banner"),
 ];
 
-const COMMANDS: &[&str] =
-    &["cargo run -- sim --seeds 20", "cargo xtask ci", "cargo run --release -- sim"];
+const COMMANDS: &[&str] = &[
+    "cargo run --bin demo",
+    "cargo run -- sim --seeds 20",
+    "cargo xtask ci",
+    "cargo run --release -- sim",
+];
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     violations(workspace)

@@ -26,7 +26,7 @@ pub(crate) fn tests_elsewhere(
     let mut filters = BTreeMap::<Vec<&str>, BTreeSet<&str>>::new();
     let tests = own.filter_map(|mutant| mutant.killed_by.as_ref());
     for test in tests.filter(|test| test.package != package.name || !is_ordinary(workspace, test)) {
-        let mut selection = vec!["--package", &test.package, "--all-features"];
+        let mut selection = vec!["--package", &test.package, test.binary.features()];
         if is_ordinary(workspace, test) {
             selection.extend(["--tests", "--"]);
             filters.entry(selection).or_default();
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn internal_crate_is_tested_through_its_facade() {
         let [long, ordinary] = commands("consistency-isolation").try_into().unwrap();
-        assert_eq!(ordinary, "--package consistency --all-features --tests --");
+        assert_eq!(ordinary, "--package consistency --package=workspace-features --tests --");
         assert!(long.contains("--test long --profile long -- --exact"), "{long}");
         assert!(long.contains("::"), "{long}");
     }

@@ -112,7 +112,11 @@ impl Program {
 fn build(copy: &Copy, test: &Test) -> Result<Result<Program, String>, String> {
     let mut command = copy.cargo(&["test", "--no-run", "--quiet", "--message-format=json"]);
     command.args(["--package", &test.package]).args(test.binary.arguments());
-    command.arg(if test.package == "benches" { "--features=suite" } else { "--all-features" });
+    command.arg(if test.package == "benches" {
+        "--features=suite"
+    } else {
+        test.binary.features()
+    });
     let run = shell::run(command, None)?;
     if !run.succeeded() {
         return Ok(Err(errors(&run.output)));

@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use crate::ci::PROGRAMS;
 use crate::workspace::Package;
+use crate::workspace::SHARED_FEATURES;
 
 /// A small change that removes one safety check.
 #[derive(Debug)]
@@ -116,6 +117,12 @@ impl TestBinary {
                 ["--test", name].into_iter().chain(profile.into_iter().flatten()).collect()
             }
         }
+    }
+
+    /// The argument that enables all features of the binary's package. Unoptimized builds share
+    /// their dependencies between packages; an optimized one would only gain dependencies.
+    pub(super) fn features(&self) -> &'static str {
+        if self.arguments().contains(&"--profile") { "--all-features" } else { SHARED_FEATURES }
     }
 }
 

@@ -1,0 +1,3 @@
+//! A placeholder: only the manifest of this package matters.
+
+fn main() {}
