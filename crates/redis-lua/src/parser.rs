@@ -7,7 +7,8 @@ use super::ast::{Block, Expression, Function, FunctionIndex, Local, Node, Statem
 use super::code::Operator;
 use super::lexer::{Error, Lexer, Token};
 
-/// The maximum nesting depth of blocks, functions and expressions, as in Lua.
+/// The maximum nesting depth of blocks, functions and expressions. Lua has the same number, but
+/// does not count a flat chain of operators or calls.
 const DEPTH_MAX: u32 = 200;
 
 /// The maximum number of local variables per function, as in Lua.
