@@ -483,7 +483,7 @@ impl Process for Node {
         }
         let started_at = is_start.then(|| cx.wall());
         self.routed.machine().long.borrow_mut().advance(started_at, cx.now(), cx.step_limit());
-        self.routed.machine().is_disk_full.set(cx.is_disk_full());
+        self.routed.machine().is_log_blocked.set(self.routed.is_log_blocked(cx));
 
         self.step_with_blocked(input, cx);
         self.advance_comparisons(cx);

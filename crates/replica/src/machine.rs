@@ -192,6 +192,12 @@ pub trait Machine: Sized {
         false
     }
 
+    /// Whether a request is a read that needs no correction by [`clock`](Self::clock). While full
+    /// disks block the log, it is served ahead of the requests that wait for one.
+    fn reads_without_clock(&self, _request: &Self::Request, _now: Time, _wall: Time) -> bool {
+        false
+    }
+
     /// The time of the next timer, on the clock of [`plan`](Self::plan).
     fn due(&self) -> Option<Time> {
         None

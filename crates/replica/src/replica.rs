@@ -430,7 +430,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let (id, leads, now) = (RequestId(ticket), self.leads(), self.time(cx));
         let is_queued = self.routes.has_held_requests;
         let must_wait = || self.is_behind() || self.is_lagging() || self.awaits_wall_clock(now, cx);
-        if leads && (is_queued || must_wait()) {
+        if leads && (is_queued || must_wait()) && !self.skips_correction(ticket, now, cx) {
             self.routes.has_held_requests = true;
             return self.routes.sweep_by(Some(cx.now() + ALARM_INTERVAL));
         }

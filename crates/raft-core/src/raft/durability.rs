@@ -30,6 +30,8 @@ pub(super) struct Durability {
     /// The total size of the pending writes.
     unwritten_bytes: usize,
     marks: Marks,
+    /// The checkpoint of a log rewrite, until it is durable.
+    pub(super) rewrite: Option<Token>,
 }
 
 /// A pending write: once `token` is durable, the log is durable up to `last`.
@@ -43,7 +45,7 @@ struct PendingWrite {
 impl Durability {
     /// The state after recovery, when the whole log is durable.
     pub(super) const fn recovered(last: Index, marks: Marks) -> Self {
-        Self { index: last, pending: VecDeque::new(), unwritten_bytes: 0, marks }
+        Self { index: last, pending: VecDeque::new(), unwritten_bytes: 0, marks, rewrite: None }
     }
 
     pub(super) const fn index(&self) -> Index {
@@ -89,6 +91,7 @@ impl Durability {
     /// Notes that every record up to `token` is durable.
     #[inline]
     pub(super) fn advance(&mut self, token: Token) {
+        self.rewrite.take_if(|checkpoint| *checkpoint <= token);
         while let Some(&write) = self.pending.front()
             && write.token <= token
         {

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | it sees a higher term | another election has started |
 //! | no write quorum responded for an election timeout, or longer under `congestion` | it can neither commit nor serve reads |
-//! | its disk stalled for `disk_timeout`, and there is another voter; with a full disk, only once the others have committed its log | writes accumulate, and a healthy node should take over |
+//! | its disk stalled for `disk_timeout`, and there is another voter; with a full disk, only once the others have committed its log; during a log rewrite, also a new entry | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
 use alloc::vec::Vec;
@@ -47,6 +47,8 @@ pub(super) struct Leadership {
     /// A membership change may be in progress.
     pub(super) may_have_pending_change: bool,
     pub(super) transfer: Option<Transfer>,
+    /// The entry that checks whether the followers can write, during a stalled log rewrite.
+    pub(super) write_check: Option<Index>,
 }
 
 impl Leadership {
@@ -83,6 +85,7 @@ impl<T: Command> Raft<T> {
             // An earlier leader may have left a change unfinished.
             may_have_pending_change: true,
             transfer: None,
+            write_check: None,
         });
         self.link_delay = LinkDelay::default();
         self.announce_leader(known, cx);
@@ -138,7 +141,7 @@ impl<T: Command> Raft<T> {
 
     /// Runs CheckQuorum and the disk check, once per election timeout. Returns `false` if the
     /// leader must step down.
-    pub(super) fn passes_checks(&mut self, cx: &Context<'_, Self>) -> bool {
+    pub(super) fn passes_checks(&mut self, cx: &mut Context<'_, Self>) -> bool {
         let now = cx.now();
         let RoleState::Leader(leadership) = &mut self.role else {
             return true;
@@ -159,6 +162,8 @@ impl<T: Command> Raft<T> {
         // Followers that cannot commit without a full leader cannot elect without its vote either.
         let is_irreplaceable = cx.is_disk_full() && self.commit < self.log.last().index;
         let must_yield = must_yield && !is_irreplaceable;
+        let must_yield =
+            must_yield && (!self.is_rewriting_log() || self.confirm_followers_write(cx));
         self.is_quorum_active(self.check_quorum_time(cx.caught_up_to())) && !must_yield
     }
 

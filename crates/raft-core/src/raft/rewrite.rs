@@ -8,15 +8,17 @@
 //!
 //! - Neither this checkpoint nor a later one refers to a record from before the rewrite.
 //! - The term, the vote and the entries do not change, so peers notice nothing.
+//! - A leader yields during its rewrite only to followers that can still write. The same clean-up
+//!   may have hit them all, and a node cannot vote while its own rewrite waits for space.
 
 use alloc::boxed::Box;
 
 use transport::{Context, Token};
 
-use super::Raft;
 use super::durability::Marks;
+use super::{Raft, RoleState};
 use crate::parts::Checkpoint;
-use crate::{Command, Index, Record};
+use crate::{Batch, Command, Index, Record};
 
 impl<T: Command> Raft<T> {
     /// Persists the whole state again. The storage must not recover a part of these records
@@ -46,7 +48,40 @@ impl<T: Command> Raft<T> {
         };
 
         cx.checkpoint(record, keep_from);
+        self.durability.rewrite = Some(cx.last_token());
         self.snapshots.rewrite_partial(cx);
+
+        if let RoleState::Leader(leadership) = &mut self.role {
+            leadership.write_check = None;
+        }
+    }
+
+    /// Whether a rewrite is not durable yet. Until it is, no later record is.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_rewriting_log(&self) -> bool {
+        self.durability.rewrite.is_some()
+    }
+
+    /// Whether the followers have committed the no-op entry that the first call appends. An older
+    /// commit proves nothing, because their rewrites may have begun later than this leader's.
+    #[cold]
+    pub(super) fn confirm_followers_write(&mut self, cx: &mut Context<'_, Self>) -> bool {
+        let RoleState::Leader(leadership) = &mut self.role else {
+            return false;
+        };
+        if let Some(index) = leadership.write_check {
+            return index <= self.commit;
+        }
+
+        // The target of a transfer must keep the whole log.
+        if leadership.transfer.is_none() {
+            let index = self.log.last().index.next();
+            leadership.write_check = Some(index);
+            self.append_durably(Batch::blank(self.term, index), cx);
+            self.replicate(cx);
+        }
+        false
     }
 
     /// Persists the entries from `first` on, and returns the token at which they begin.

@@ -142,7 +142,7 @@ impl<T: Command> Raft<T> {
     #[cold]
     pub(super) fn on_timeout_now(&mut self, term: Term, cx: &mut Context<'_, Self>) {
         // This node might depose the leader, and then be unable to store its own ballot.
-        if cx.is_disk_full() {
+        if cx.is_disk_full() || self.is_rewriting_log() {
             return;
         }
 

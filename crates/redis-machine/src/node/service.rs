@@ -103,7 +103,7 @@ pub(super) struct Service {
     evicting: Cell<Option<Time>>,
     /// How long one step of a node may take.
     step_limit: Duration,
-    pub(super) is_disk_full: Cell<bool>,
+    pub(super) is_log_blocked: Cell<bool>,
     /// Whether clients of this node subscribe to messages, and to keyspace events.
     pub(super) listening: Cell<(bool, bool)>,
     /// This node's parameters for the wait queues.
@@ -187,11 +187,11 @@ impl Service {
             || self.machine.expires_by(time_ms) && self.awaits_expiry(calls, time_ms)
     }
 
-    /// Whether a read waits until the log has expired the keys that are due. On a full disk that
+    /// Whether a read waits until the log has expired the keys that are due. In a blocked log that
     /// may never happen, so only a read that names such a key waits.
     fn awaits_expiry(&self, calls: &Calls, time_ms: u64) -> bool {
         let is_due = |argument| self.machine.key_expires_by(argument, time_ms);
-        !self.is_disk_full.get() || calls.iter().flatten().any(is_due)
+        !self.is_log_blocked.get() || calls.iter().flatten().any(is_due)
     }
 
     /// The reply to an internal command that takes no log entry: `PART`, which fetches part of a
@@ -424,6 +424,13 @@ impl replica::Machine for Service {
 
     fn tolerates_clock(&self, now: Time, wall: Time) -> bool {
         wall_offset_ms(now, wall).abs_diff(self.machine.wall_ahead_ms()) <= CLOCK_ERROR_MS
+    }
+
+    fn reads_without_clock(&self, ask: &Ask, now: Time, wall: Time) -> bool {
+        // The log time may be paused, so a key also counts as due by the wall clock.
+        let by_wall_ms =
+            ms(wall).saturating_add_signed(self.machine.wall_ahead_ms().saturating_neg());
+        ask.is_read && !self.needs_clock(&ask.calls, by_wall_ms.max(ms(now)))
     }
 
     fn due(&self) -> Option<Time> {

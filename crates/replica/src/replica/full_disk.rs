@@ -10,6 +10,8 @@
 //! - **Each voter is tried at most once per round.** If all disks are full, the leader stays.
 //! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a leader
 //!   that still serves reads, and elect none.
+//! - **A leader makes no offer while it rewrites its log.** The voters may be waiting for their own
+//!   rewrites, which it cannot see. If writes arrive and commit without it, Raft makes it step down.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,10 +20,14 @@ use raft_core::{Index, Term};
 use transport::{Context, NodeId, Process, Time, Token};
 
 use super::Replica;
+use super::timer::Timer;
 use crate::Machine;
 
 /// An ignored offer delays proposals by an election timeout, so rounds are rare.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
+
+/// How long a leader may commit nothing before it concludes that its followers cannot write.
+const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FullDisk {
@@ -29,6 +35,8 @@ pub(super) struct FullDisk {
     paused_until: Time,
     /// The newest record that has become durable since the start.
     pub(super) durable: Token,
+    /// A leader's commit index, and since when later entries have been waiting there.
+    uncommitted: Option<(Index, Timer)>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,19 +49,40 @@ struct Round {
 }
 
 impl<M: Machine, W> Replica<M, W> {
+    /// Whether new entries may not commit for a long time, although reads still work: this node's
+    /// disk is full, or it leads and its followers store nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_log_blocked<P: Process>(&self, cx: &Context<'_, P>) -> bool {
+        let is_overdue = |(_, timer)| self.has_expired(timer, COMMIT_WAIT_MAX, cx);
+        cx.is_disk_full() || self.full_disk.0.uncommitted.is_some_and(is_overdue)
+    }
+
     /// Begins the next handover, if this node leads with a full disk.
     #[inline]
     pub(super) fn watch_disk_space<P: Process>(&mut self, cx: &Context<'_, P>) {
+        self.watch_commits(cx);
         if !cx.is_disk_full() {
             self.full_disk.0.round = None;
         } else if self.handover.is_some_and(|it| !it.is_offer()) {
             // That handover tries the voters itself, and further offers would delay a stop.
             self.full_disk.0.paused_until = cx.now() + ROUND_PAUSE;
         } else if self.leads()
+            && !self.raft.is_rewriting_log()
             && !self.is_handing_over()
             && cx.now() >= self.full_disk.0.paused_until
         {
             self.make_next_offer(cx.last_token(), cx.now());
+        }
+    }
+
+    #[inline]
+    fn watch_commits<P: Process>(&mut self, cx: &Context<'_, P>) {
+        let commit = self.raft.commit_index();
+        if commit >= self.raft.log().last().index || !self.leads() {
+            self.full_disk.0.uncommitted = None;
+        } else if self.full_disk.0.uncommitted.is_none_or(|(index, _)| index != commit) {
+            self.full_disk.0.uncommitted = Some((commit, self.start_timer(cx)));
         }
     }
 

@@ -123,6 +123,26 @@ impl<M: Machine, W> Replica<M, W> {
         })
     }
 
+    /// Whether a request is a read that need not wait for a correction, which a blocked log may
+    /// never store.
+    #[cold]
+    pub(super) fn skips_correction<P: Process>(
+        &self,
+        ticket: u64,
+        now: Time,
+        cx: &Context<'_, P>,
+    ) -> bool {
+        if !self.is_log_blocked(cx) || self.is_behind() || self.is_lagging() {
+            return false;
+        }
+
+        let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
+        let wall = verdict.and_then(|it| agreed_wall(it, cx.wall())).unwrap_or(cx.wall());
+        self.open
+            .get(&ticket)
+            .is_some_and(|open| self.machine.reads_without_clock(&open.ask, now, wall))
+    }
+
     fn wall_clocks<P: Process>(&self, cx: &Context<'_, P>) -> Option<&WallClocks> {
         self.wall_clocks.as_ref().filter(|clocks| {
             clocks.term == self.raft.term()

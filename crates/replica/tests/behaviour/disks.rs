@@ -1,12 +1,16 @@
 //! Full, hung and slow disks: which node leads, which is ready, and whether reads continue.
 
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
 use replica::{Config, Event, Machine, Message, Plan, Readiness, Request, Routed};
 use transport::driver::Driver;
-use transport::{Effect, NodeId, RequestId, Time, Token};
+use transport::environment::{Seeded, StepMonitor};
+use transport::{
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token,
+};
 
 const TICK: Duration = Duration::from_millis(5);
 const SECOND: Duration = Duration::from_secs(1);
@@ -41,8 +45,49 @@ impl Machine for Register {
     }
 }
 
+/// A replica whose environment can request a rewrite of its log.
+struct Host {
+    replica: Routed<Register>,
+    rewrite: RewriteRequest,
+}
+
+#[derive(Default)]
+struct RewriteRequest(Cell<bool>);
+
+impl StepMonitor for RewriteRequest {
+    fn step_limit(&self) -> Duration {
+        Duration::ZERO
+    }
+    fn take_rewrite_request(&self) -> bool {
+        self.0.take()
+    }
+}
+
+impl Process for Host {
+    type Message = <Routed<Register> as Process>::Message;
+    type Request = <Routed<Register> as Process>::Request;
+    type Event = <Routed<Register> as Process>::Event;
+    type Record = <Routed<Register> as Process>::Record;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        if self.rewrite.0.get() {
+            let mut effects = Effects::<Self>::resume(cx.last_token());
+            let mut choices = Seeded::new(0);
+            let inner = Context::new(cx.now(), cx.wall(), &mut choices, &mut effects);
+            self.replica.step_within(Input::Wake, &mut inner.with_monitor(&self.rewrite));
+            effects.drain().for_each(|effect| cx.forward(effect));
+            assert!(self.replica.raft().is_rewriting_log());
+        }
+        self.replica.step_within(input, cx);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.replica.deadline()
+    }
+}
+
 struct Node {
-    driver: Driver<Routed<Register>>,
+    driver: Driver<Host>,
     /// The latency of a write, and the pending writes with the times at which they began.
     latency: Duration,
     pending: VecDeque<(Time, Token)>,
@@ -69,7 +114,9 @@ impl Cluster {
             let raft = raft_core::Config::new(id, (0..size).map(NodeId)).unwrap();
             let raft = raft.timeouts(timeout / 5, timeout).unwrap();
             let config = Config::new(raft, Register::default()).track_health();
-            let driver = Driver::recover(id, &config, Vec::new(), id.0.into()).unwrap();
+            let replica = Routed::recover(&config, Vec::new()).unwrap();
+            let host = Host { replica, rewrite: RewriteRequest::default() };
+            let driver = Driver::new(id, host, Effects::new(), id.0.into());
             Node { driver, latency: Duration::ZERO, pending: VecDeque::new(), is_down: false }
         };
         let mut cluster =
@@ -133,8 +180,14 @@ impl Cluster {
         self.nodes[index].latency = NEVER;
     }
 
+    /// Makes a node rewrite its log onto a full disk.
+    fn block_rewrite(&mut self, index: usize) {
+        self.nodes[index].driver.process().rewrite.0.set(true);
+        self.fill(index);
+    }
+
     fn replica(&self, index: usize) -> &Routed<Register> {
-        self.nodes[index].driver.process()
+        &self.nodes[index].driver.process().replica
     }
 
     fn leader(&self) -> usize {
@@ -291,4 +344,52 @@ fn slow_disk_stays_ready() {
         assert!(cluster.serves(cluster.leader(), WRITE));
         assert_eq!(cluster.replica(follower).readiness(), Readiness::Ready);
     }
+}
+
+// The nodes notice the same clean-up at different times, and a write commits in between.
+#[test]
+fn leader_stays_while_a_majority_waits_to_rewrite() {
+    for (size, followers) in [(3, 1), (3, 2), (5, 2)] {
+        let mut cluster = Cluster::start(size);
+        let size = size as usize;
+        let leader = cluster.leader();
+        let term = cluster.replica(leader).raft().term();
+
+        cluster.block_rewrite(leader);
+        assert!(cluster.serves(leader, WRITE));
+        (1..=followers).for_each(|distance| cluster.block_rewrite((leader + distance) % size));
+        for second in 0..25 {
+            assert!(cluster.serves(second % size, READ), "after {second} s");
+        }
+        assert_eq!(cluster.replica(leader).raft().term(), term);
+    }
+}
+
+#[test]
+fn rewriting_leader_yields_to_followers_that_write() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    cluster.block_rewrite(leader);
+    assert!(cluster.serves((leader + 1) % 3, WRITE));
+    cluster.run(6 * SECOND);
+
+    assert_ne!(cluster.leader(), leader);
+    assert!(cluster.serves(cluster.leader(), WRITE));
+    assert!(cluster.serves(leader, READ));
+}
+
+#[test]
+fn rewriting_voter_ignores_offer_before_its_disk_is_full() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    for voter in [(leader + 1) % 3, (leader + 2) % 3] {
+        cluster.block_rewrite(voter);
+        cluster.nodes[voter].driver.set_disk_full(false);
+    }
+    cluster.run(SECOND);
+    cluster.nodes[leader].driver.set_disk_full(true);
+    cluster.run(SECOND);
+
+    assert!(!cluster.offers.is_empty());
+    assert!((0..3).all(|index| cluster.serves(index, READ)));
 }
