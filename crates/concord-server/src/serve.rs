@@ -314,7 +314,9 @@ impl Serve {
         let result = server.stop();
         let failed_entry = logger.join().unwrap_or_default();
         result.map_err(|mut error| {
-            journal.error("ends by itself, for the reason that follows");
+            if !matches!(error, Error::Unsaved { .. }) {
+                journal.error("ends by itself, for the reason that follows");
+            }
             if let (Error::Panicked { reason }, Some(text)) = (&mut error, failed_entry) {
                 *reason = text;
             }

@@ -16,6 +16,10 @@ use crate::sockets::{Rewrite, SharedSockets, wall};
 use crate::steps::Monitor;
 use crate::{Error, Handler, Notice};
 
+/// The multiple of `unsynced_bytes_max` that may wait behind a rewrite. Raft stops appending below
+/// twice the default, so it then rejects writes before the node stops serving reads.
+const BACKLOG_FACTOR: u64 = 3;
+
 pub(crate) struct Core<P: Process, H> {
     pub(crate) process: P,
     effects: Effects<P>,
@@ -27,9 +31,18 @@ pub(crate) struct Core<P: Process, H> {
     rules: ClusterVersions,
     /// Whether the process has reported a replicated log, whose origin is then stored.
     has_log: bool,
+    rewrite: Option<PendingRewrite>,
     pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,
     pub(crate) outputs: Outputs<H>,
+}
+
+/// A rewrite of the log that is not durable yet.
+#[derive(Clone, Copy)]
+struct PendingRewrite {
+    last: Token,
+    records: usize,
+    bytes: u64,
 }
 
 /// The destinations of effects.
@@ -70,6 +83,7 @@ where
             warnings: Vec::new(),
             rules: ClusterVersions::default(),
             has_log: false,
+            rewrite: None,
             monitor,
             is_bulk,
             outputs,
@@ -142,6 +156,7 @@ where
 
         // A part of a rewrite must not reach the log, so it gets its mark before any flush.
         let offset = self.outputs.frames.len();
+        let earlier_records = self.gate.unwritten();
         self.monitor.requests_rewrite.set(true);
         self.step(Input::Wake)?;
         if self.monitor.requests_rewrite.take() {
@@ -149,7 +164,13 @@ where
         }
 
         self.outputs.frames.mark_rewrite(offset);
-        self.outputs.sockets.lock().rewrite = Rewrite::Writing(self.effects.last_token());
+        let last = self.effects.last_token();
+        self.outputs.sockets.lock().rewrite = Rewrite::Writing(last);
+        self.rewrite = Some(PendingRewrite {
+            last,
+            records: self.gate.unwritten() - earlier_records,
+            bytes: (self.outputs.frames.len() - offset) as u64,
+        });
         Ok(())
     }
 
@@ -167,6 +188,7 @@ where
             return Ok(());
         }
 
+        self.rewrite.take_if(|rewrite| rewrite.last <= token);
         self.outputs.sockets.lock().durable(token);
         for effect in self.gate.durable(token) {
             self.outputs.execute::<P>(effect, self.is_bulk)?;
@@ -184,7 +206,16 @@ where
     pub(crate) fn has_room(&self) -> bool {
         let Outputs { writer, frames, unsynced_bytes_max, .. } = &self.outputs;
         let unsynced = writer.waiting_bytes() + frames.len() as u64;
-        self.gate.has_room() && unsynced < *unsynced_bytes_max
+        let Some(rewrite) = self.rewrite else {
+            return self.gate.has_room() && unsynced < *unsynced_bytes_max;
+        };
+
+        // A rewrite has any size, and may wait for space indefinitely. The state is then only in
+        // memory, so reads and backups must continue: only the other records count.
+        let other_records = self.gate.unwritten() - rewrite.records;
+        let other_bytes = unsynced.saturating_sub(rewrite.bytes);
+        other_records.max(self.gate.waiting()) < Gate::<P>::WAITING_MAX
+            && other_bytes < unsynced_bytes_max.saturating_mul(BACKLOG_FACTOR)
     }
 
     /// The time from `now` until the deadline of the process, or zero if it has passed.

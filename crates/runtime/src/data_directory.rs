@@ -26,6 +26,10 @@ pub(crate) struct FileId {
 }
 
 impl FileId {
+    pub(crate) const fn simulated(inode: u64) -> Self {
+        Self { device: 0, inode }
+    }
+
     #[cfg(unix)]
     pub(crate) fn of(metadata: &Metadata) -> Self {
         use std::os::unix::fs::MetadataExt;

@@ -82,6 +82,23 @@ pub enum Error {
     /// The data directory of the running node, or its open segment, was deleted or replaced.
     #[error("the data directory was deleted or moved while the node was running")]
     Deleted,
+    /// A segment of another log has replaced one of the running node's. The node has left that file
+    /// alone.
+    #[error("{file} was replaced by a segment of another log while the node was running")]
+    #[non_exhaustive]
+    Replaced {
+        /// The file.
+        file: String,
+    },
+    /// The node was stopped while a segment was lost. Put the lost files back before a start.
+    #[error(
+        "{file} was deleted or truncated, and the node stopped before it had saved its state again"
+    )]
+    #[non_exhaustive]
+    Unsaved {
+        /// The oldest lost file.
+        file: String,
+    },
     /// A record has a valid checksum, but does not decode as the process's record type.
     #[error("{file}: the record at byte {offset} cannot be decoded: {reason}")]
     Undecodable {

@@ -96,13 +96,17 @@ where
         // Pending records are made durable even though the node is exiting.
         let closed = self.core.outputs.writer.close();
         let durable = self.core.outputs.writer.progress().durable();
-        self.core.outputs.sockets.lock().close(durable);
+        // After a replacement, the file `identity` may belong to the other log too.
+        if !matches!(result, Err(Error::Replaced { .. })) {
+            self.core.outputs.sockets.lock().close(durable);
+        }
         *self.is_closed.write().unwrap_or_else(PoisonError::into_inner) = true;
         let shutdown = self.catch_panic(|this| {
             this.core.shut_down(this.requests.try_iter().collect());
             Ok(())
         });
-        result.and(closed).and(shutdown)
+        result.and(closed).and(shutdown)?;
+        self.core.outputs.sockets.lock().check_log_after_stop()
     }
 
     /// Turns a panic of the process or the handler into an error.
@@ -130,7 +134,7 @@ where
             self.core.rewrite_log_if_due()?;
             let mut was_slow = self.flush_if_slow()?;
             if self.handle_commands() {
-                self.core.outputs.sockets.lock().check_log_before_stop();
+                self.core.outputs.sockets.lock().check_log_before_stop()?;
                 self.core.rewrite_log_if_due()?;
                 self.flush_output(Instant::now());
                 return Ok(());

@@ -14,11 +14,13 @@
 //!    acknowledging any records.
 //! 6. A *rewrite*, which repeats the whole state after a segment was lost, begins a new segment and
 //!    skips one sequence number. So recovery never combines it with older records, even if the lost
-//!    file returns, and rejects the log until the rewrite's checkpoint is there.
+//!    file returns. Until the rewrite's checkpoint is there, recovery uses the older segments.
+//! 7. A running log never frees or renames over a file with records that it neither wrote nor
+//!    recovered. If such a file has the next segment's name, the log waits as on a full disk.
 //!
 //! The submodules contain the layout (`format`), startup verification (`recovery`), reading
-//! (`stream`), the writer thread (`writer`), file system access (`files`) and the simulated log
-//! (`simulated`).
+//! (`stream`), the writer thread (`writer`), the inspection of a running log's files (`needed`),
+//! file system access (`files`) and the simulated log (`simulated`).
 
 mod files;
 mod format;
@@ -39,12 +41,13 @@ use transport::Token;
 
 use crate::Error;
 use format::{Kind, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES, SegmentHeader};
+use needed::Fingerprint;
 use spare::Spare;
 use stream::Stream;
 
 pub(crate) use files::{Dir, OsDir, Storage};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
-pub(crate) use needed::NeededSegments;
+pub(crate) use needed::{Condition, NeededSegments};
 pub use simulated::SimulatedLog;
 pub(crate) use writer::{Progress, Writer};
 
@@ -57,7 +60,7 @@ pub(crate) struct Log {
     tail: Tail,
     /// The offset up to which the newest segment is durable.
     synced: usize,
-    /// Whether an append waits for room in a truncated segment.
+    /// Whether an append waits for room in a truncated segment, or for the name of the next one.
     awaits_room: bool,
     pub(crate) needed: Arc<NeededSegments>,
 }
@@ -86,7 +89,6 @@ struct Tail {
 #[derive(Clone, Copy)]
 struct Closed {
     sequence: u64,
-    file_bytes: u64,
     newest: Token,
 }
 
@@ -183,8 +185,9 @@ impl VerifiedLog {
     pub(crate) fn open(self, segment_bytes: u64) -> Result<Log, Error> {
         let Self { dir, owner, contents } = self;
         let mut spare = Spare::new(Arc::clone(&dir), segment_bytes);
+        let needed = Arc::new(NeededSegments::default());
         let tail = match contents {
-            Some(contents) => contents.repair(&*dir)?,
+            Some(contents) => contents.repair(&*dir, &needed)?,
             None => {
                 let first = SegmentHeader {
                     owner: owner.clone(),
@@ -192,19 +195,15 @@ impl VerifiedLog {
                     file_bytes: segment_bytes,
                     previous_token: Token::NONE,
                     previous_end: 0,
+                    begins_rewrite: false,
                 };
                 let action = "create the log";
                 let file = spare.take().map_err(Error::io(action))?;
                 let file = begin_segment(&*dir, file, &first).map_err(Error::io(action))?;
+                needed.begin(&*dir, first.clone(), Fingerprint::default());
                 Tail::of(file, &first)
             }
         };
-
-        let needed = Arc::new(NeededSegments::default());
-        for closed in &tail.closed {
-            needed.begin(&*dir, closed.sequence, closed.file_bytes);
-        }
-        needed.begin(&*dir, tail.sequence, tail.file_bytes);
 
         let mut log = Log {
             synced: tail.end,
@@ -252,14 +251,15 @@ impl Log {
             if fitting == 0 {
                 self.sync()?;
                 let is_rewrite = until_rewrite == 0;
-                let record_bytes = frame_len(rest);
-                let begun = if is_rewrite {
-                    self.begin(self.tail.sequence + 2, record_bytes)
-                } else {
-                    self.begin_next(record_bytes)
-                };
-                match begun {
+                let sequence =
+                    if is_rewrite { self.tail.sequence + 2 } else { self.tail.sequence + 1 };
+                match self.begin(sequence, frame_len(rest)) {
                     Err(error) if spare::is_full(&error) => return Ok(None),
+                    Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                        self.needed.report_spared(sequence);
+                        self.awaits_room = true;
+                        return Ok(None);
+                    }
                     result => result?,
                 }
                 frames.rewrite_at.take_if(|_| is_rewrite);
@@ -271,6 +271,7 @@ impl Log {
                 frames.prepared = fitting;
                 return Ok(None);
             }
+            self.needed.confirm(self.tail.sequence);
             self.tail.end += fitting;
             frames.written += fitting;
         }
@@ -292,7 +293,9 @@ impl Log {
     /// Writes a seal, which proves to recovery that everything before it was durable. It needs no
     /// fsync, because losing it only weakens corruption detection.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
-        if self.tail.end + RECORD_HEADER_BYTES > self.tail.file_bytes as usize {
+        // Another log may have been copied into the open file.
+        let is_foreign = self.needed.condition(self.tail.sequence) == Some(Condition::Foreign);
+        if is_foreign || self.tail.end + RECORD_HEADER_BYTES > self.tail.file_bytes as usize {
             return Ok(());
         }
 
@@ -311,12 +314,14 @@ impl Log {
     /// Returns `false` if the segment was truncated, and its space is taken. That must not close the
     /// log, because an exit would discard the state in memory.
     fn write_at_end(&mut self, bytes: &[u8]) -> io::Result<bool> {
-        // A write of the last byte gives a truncated file its full length again.
+        // A write of the last byte gives a truncated file its full length again, which would hide
+        // the loss from a later inspection.
         if (self.tail.end + bytes.len()) as u64 == self.tail.file_bytes {
-            self.needed.verify_open(&*self.dir);
+            self.needed.inspect(&*self.dir, self.tail.sequence);
         }
 
-        let is_lost = || self.needed.current().is_lost(&*self.dir, self.tail.sequence);
+        let is_lost =
+            || self.needed.inspect(&*self.dir, self.tail.sequence) != Some(Condition::Intact);
         match self.tail.file.write_at(self.tail.end as u64, bytes) {
             Err(error) if spare::is_full(&error) && is_lost() => Ok(false),
             result => result.map(|()| true),
@@ -360,6 +365,8 @@ impl Log {
             header.write(self.tail.sequence, self.tail.end + offset, frame);
             offset += len;
         }
+
+        self.needed.announce(self.tail.sequence, self.tail.end, &frames[..offset]);
         offset
     }
 
@@ -371,12 +378,11 @@ impl Log {
         Ok(())
     }
 
-    fn begin_next(&mut self, record_bytes: usize) -> io::Result<()> {
-        self.begin(self.tail.sequence + 1, record_bytes)
-    }
-
     /// Closes the newest segment, which is durable, and begins one with room for `record_bytes`.
     fn begin(&mut self, sequence: u64, record_bytes: usize) -> io::Result<()> {
+        // The rename checks this too, but only after two fsyncs, which each retry would repeat.
+        require_unused(&*self.dir, sequence)?;
+
         let mut file = self.spare.take()?;
         let needed = (SEGMENT_HEADER_BYTES + record_bytes) as u64;
         if needed > self.segment_bytes {
@@ -389,20 +395,16 @@ impl Log {
             file_bytes: self.segment_bytes.max(needed),
             previous_token: self.tail.newest,
             previous_end: self.tail.end as u64,
+            begins_rewrite: sequence > self.tail.sequence + 1,
         };
         let file = begin_segment(&*self.dir, file, &header)?;
-        self.needed.verify_open(&*self.dir);
-        self.needed.begin(&*self.dir, sequence, header.file_bytes);
+        self.needed.begin(&*self.dir, header.clone(), Fingerprint::default());
 
         let next = Tail::of(file, &header);
         let old = std::mem::replace(&mut self.tail, next);
         self.tail.keep_from = old.keep_from;
         self.tail.closed = old.closed;
-        self.tail.closed.push_back(Closed {
-            sequence: old.sequence,
-            file_bytes: old.file_bytes,
-            newest: old.newest,
-        });
+        self.tail.closed.push_back(Closed { sequence: old.sequence, newest: old.newest });
         self.synced = self.tail.end;
         Ok(())
     }
@@ -413,8 +415,19 @@ impl Log {
         while let Some(oldest) = self.tail.closed.front()
             && oldest.newest < self.tail.keep_from
         {
+            let name = segment_name(oldest.sequence);
+            let condition = self.needed.inspect(&*self.dir, oldest.sequence);
             self.needed.free(oldest.sequence);
-            self.spare.recycle(&segment_name(oldest.sequence))?;
+            match condition {
+                Some(Condition::Intact) => self.spare.recycle(&name)?,
+                // A partial copy may be sparse, or still being written, so it is not reused.
+                Some(Condition::Lost) => self.dir.remove_if_present(&name)?,
+                Some(Condition::Foreign | Condition::Unreadable) => {
+                    self.needed.report_spared(oldest.sequence)
+                }
+                // After an I/O error, the file is left to the next start.
+                None => {}
+            }
             self.tail.closed.pop_front();
         }
         Ok(())
@@ -443,9 +456,23 @@ fn begin_segment(
 ) -> io::Result<Box<dyn Storage>> {
     file.write_at(0, &header.encode())?;
     file.sync()?;
+    require_unused(dir, header.sequence)?;
     dir.rename(spare::NAME, &segment_name(header.sequence))?;
     dir.sync()?;
     Ok(file)
+}
+
+/// Fails with `AlreadyExists` if a file with records has the name of this future segment.
+fn require_unused(dir: &dyn Dir, sequence: u64) -> io::Result<()> {
+    let name = segment_name(sequence);
+    let is_taken = match needed::has_records(dir, &name) {
+        // Another user has put the file there.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            !dir.is_shorter(&name, SEGMENT_HEADER_BYTES as u64)
+        }
+        result => result?,
+    };
+    if is_taken { Err(io::ErrorKind::AlreadyExists.into()) } else { Ok(()) }
 }
 
 fn frame_len(frames: &[u8]) -> usize {

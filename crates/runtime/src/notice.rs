@@ -28,7 +28,8 @@ pub enum Notice {
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
     /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
-    /// | `segment-missing` | a closed segment of the log was deleted. The node cannot restart until a checkpoint has replaced it |
+    /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start keeps only one log |
+    /// | `segment-missing` | a segment of the log was deleted or truncated. The node cannot restart until it is back, or a checkpoint has replaced it |
     /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying |
     /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///

@@ -448,7 +448,8 @@ impl<P: Process> Runtime<P> {
     ///
     /// # Errors
     ///
-    /// The node had already exited with this error.
+    /// The node had already exited with this error, or files of its log were lost or replaced:
+    /// [`Error::Unsaved`], [`Error::Replaced`] or [`Error::Deleted`].
     pub fn stop(&self) -> Result<(), Error> {
         let _ = self.commands.send(Command::Stop);
         self.ring();

@@ -236,11 +236,21 @@ impl Sockets {
     }
 
     /// Looks for a loss since the last periodic check, while the state can still be saved.
-    pub(crate) fn check_log_before_stop(&mut self) {
-        if self.rewrite == Rewrite::Idle
-            && let Some(presence) = self.directory.check_log_blocking()
-        {
+    pub(crate) fn check_log_before_stop(&mut self) -> Result<(), Error> {
+        if let Some(presence) = self.directory.check_log_blocking() {
             self.handle_presence(presence);
+        }
+        self.exit.take_if(|error| matches!(error, Error::Replaced { .. })).map_or(Ok(()), Err)
+    }
+
+    /// Fails if the closed log lacks a segment, so that the next start would fail.
+    pub(crate) fn check_log_after_stop(&self) -> Result<(), Error> {
+        match self.directory.check_log_blocking() {
+            Some(Presence::LacksSegments { oldest, .. }) => {
+                Err(Error::Unsaved { file: segment_name(oldest) })
+            }
+            Some(Presence::LacksDirectory) => Err(Error::Deleted),
+            Some(Presence::Complete) | None => Ok(()),
         }
     }
 
@@ -441,7 +451,20 @@ impl Sockets {
     }
 
     fn handle_presence(&mut self, presence: Presence) {
-        // A file that returns does not complete a log whose rewrite has begun.
+        // During a long step, a second check can finish before the exit. It must start no rewrite.
+        if matches!(self.exit, Some(Error::Replaced { .. })) {
+            return;
+        }
+
+        if let Some(sequence) = self.directory.take_spared_segment() {
+            let name = segment_name(sequence);
+            let text = format!(
+                "{name} belongs to another log, or cannot be read. Move it out of the data directory: it may block writes, and a start keeps only one log"
+            );
+            self.lifecycle.warn(Warning::new("segment-foreign", text));
+        }
+
+        // A file that returns does not end a rewrite, which later records wait for.
         if presence == Presence::Complete && matches!(self.rewrite, Rewrite::Writing(_)) {
             return;
         }
@@ -454,6 +477,9 @@ impl Sockets {
                 self.lifecycle.rearm_warning(SEGMENT_MISSING);
             }
             Presence::Complete => {}
+            Presence::LacksSegments { foreign: Some(sequence), .. } if !was_missing => {
+                self.exit.get_or_insert(Error::Replaced { file: segment_name(sequence) });
+            }
             Presence::LacksSegments { oldest, has_lock: true, .. }
                 if self.rewrite != Rewrite::Unsupported =>
             {

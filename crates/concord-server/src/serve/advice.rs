@@ -79,6 +79,7 @@ If it has never lost a disk, another cluster has its address by mistake: correct
 /// Advice for a damaged data directory. It precedes the steps that replace a member.
 const DAMAGED: &str =
     "The data directory {data} has lost data. Keep it, and put back any files that were moved.";
+const REPLACED: &str = "Make sure that {data} holds all files of the wanted data directory, and no others. Then start the node again.";
 const RESTORE: &str = "If no other member has the data, start with an empty directory and without --cluster-id, and restore a backup: {program} ctl restore FILE";
 const TRUNCATED: &str = "\nOnly if no majority can run, continue alone instead, without the lost writes: {program} ctl rescue {data}";
 const REPLACE: &str =
@@ -172,10 +173,12 @@ impl Serve {
                 let advice = "If --join was run on this data directory by mistake, delete";
                 return BadInput::new(format_args!("{error}.\n{advice} {}", file.display()));
             }
+            Error::Replaced { .. } => return self.with_advice(error, REPLACED),
             Error::Damaged { .. }
             | Error::Missing { .. }
             | Error::Truncated { .. }
             | Error::Undecodable { .. }
+            | Error::Unsaved { .. }
             | Error::Deleted => {
                 return self.with_advice(error, &self.after_damage(error, own, contacts));
             }

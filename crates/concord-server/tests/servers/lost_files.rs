@@ -57,3 +57,45 @@ fn deleted_open_segment_stops_node_until_forced_recovery() {
         .expect(0, &["lost its end"]);
     site.single(&[]).wait(":5", |node| node.request("DBSIZE"));
 }
+
+// A file with records under a segment's name makes the log wait as a full disk does.
+#[test]
+fn waiting_rewrite_allows_backups_before_and_after_stop() {
+    const KEYS: u64 = 18;
+
+    let site = Site::new();
+    let mut node = site.single(&[]);
+    node.wait("+OK", |node| node.request("CONFIG SET script-max-steps 50000000"));
+    for key in 0..KEYS {
+        node.wait(":4000000", |node| node.request(&format!("SETRANGE {key} 3999999 x")));
+    }
+    ctl(site.ports[0], &["compact"]).expect(0, &[]);
+
+    // The rewrite has over 64 MiB, and waits for the name of its second segment.
+    let data = site.data(1);
+    let lost = segments(&site).pop().expect("an open segment");
+    let sequence = lost.file_stem().and_then(|it| it.to_str()?.parse::<u64>().ok());
+    let obstacle = data.join(format!("{:020}.log", sequence.expect("a number") + 3));
+    fs::rename(&lost, &obstacle).expect("a rename");
+    node.wait("belongs to another log", Node::log);
+
+    let backup = site.path().join("backup");
+    let file = backup.to_str().expect("UTF-8");
+    let take_backup = || {
+        assert!(fs::metadata(&backup).expect("a backup").len() > KEYS * 4_000_000);
+        fs::remove_file(&backup).expect("a file");
+    };
+    assert!(node.request("STRLEN 0").contains(":4000000"));
+    ctl(site.ports[0], &["backup", file]).expect(0, &[]);
+    take_backup();
+
+    assert_eq!(node.terminate(), Some(2));
+    assert!(node.log().contains("stopped before it had saved its state"));
+
+    fs::rename(&obstacle, &lost).expect("a rename");
+    let data = data.to_str().expect("UTF-8");
+    run(&["ctl", "backup", "--folder", data, file]).expect(0, &[]);
+    take_backup();
+    run(&["ctl", "rescue", data, "--accept-loss"]).expect(0, &[]);
+    site.single(&[]).wait(&format!(":{KEYS}"), |node| node.request("DBSIZE"));
+}

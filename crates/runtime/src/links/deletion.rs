@@ -1,19 +1,24 @@
 //! Detection of a data directory or of log segments that are lost while their node runs.
 //!
-//! A segment is *lost* if it is missing or too short, or if a copy has replaced the open one.
+//! `log::needed` defines when a segment is *lost*, and when its file is *foreign*.
 //!
 //! | lost | a node that can rewrite its log, and has its lock file | any other node |
 //! |---|---|---|
 //! | the directory | exits | exits |
 //! | the open segment | warns, and rewrites the log | exits, because its writes would be lost |
 //! | a closed segment that is still needed | warns, and rewrites the log | warns; a checkpoint can save its state |
+//!
+//! A node exits if a foreign file replaces an intact segment: the operator wants that log, and a
+//! rewrite would supersede it. While a loss is reported, a foreign file only counts as lost, because
+//! an exit would discard the only complete state.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::log::{Dir, NeededSegments};
+use crate::log::{Condition, Dir, NeededSegments};
 use crate::stopped::LOCK;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,7 +38,13 @@ pub(crate) struct DeletionCheck {
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum Presence {
     Complete,
-    LacksSegments { oldest: u64, lacks_open: bool, has_lock: bool },
+    LacksSegments {
+        oldest: u64,
+        lacks_open: bool,
+        has_lock: bool,
+        /// The oldest of them whose file is foreign.
+        foreign: Option<u64>,
+    },
     LacksDirectory,
 }
 
@@ -51,6 +62,11 @@ impl DeletionCheck {
     pub(crate) fn restart(&mut self, now: Instant) {
         self.running = None;
         self.due = now;
+    }
+
+    /// Takes the number of a foreign file that the log has left alone.
+    pub(crate) fn take_spared(&self) -> Option<u64> {
+        self.needed.take_spared()
     }
 
     /// Runs a check on the calling thread.
@@ -76,9 +92,14 @@ impl DeletionCheck {
 
 /// Returns `None` after an error other than `NotFound`, such as file descriptor exhaustion.
 fn check(dir: &dyn Dir, needed: &NeededSegments) -> Option<Presence> {
-    let before = needed.current();
-    let mut lost: Vec<u64> = before.lengths.keys().copied().collect();
-    lost.retain(|&sequence| before.is_lost(dir, sequence));
+    let mut lost = BTreeMap::new();
+    for sequence in needed.sequences() {
+        // An I/O error must not end the report of a loss.
+        match needed.inspect(dir, sequence).or_else(|| needed.condition(sequence)) {
+            Some(Condition::Intact) | None => {}
+            Some(condition) => drop(lost.insert(sequence, condition)),
+        }
+    }
 
     // The directory comes last, so that its loss is not mistaken for that of a segment.
     let has_lock = match dir.names() {
@@ -89,23 +110,40 @@ fn check(dir: &dyn Dir, needed: &NeededSegments) -> Option<Presence> {
     };
 
     // The log keeps changing, so only the segments that were needed throughout count.
-    let after = needed.current();
-    lost.retain(|sequence| after.lengths.contains_key(sequence));
-    let lacks_open = lost.contains(&after.open);
-    Some(lost.first().map_or(Presence::Complete, |&oldest| Presence::LacksSegments {
+    let after = needed.sequences();
+    lost.retain(|sequence, _| after.binary_search(sequence).is_ok());
+    let lacks_open = after.last().is_some_and(|open| lost.contains_key(open));
+    let foreign = lost.keys().copied().find(|sequence| lost[sequence] == Condition::Foreign);
+    Some(lost.keys().next().map_or(Presence::Complete, |&oldest| Presence::LacksSegments {
         oldest,
         lacks_open,
         has_lock,
+        foreign,
     }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::{OsDir, segment_name};
+    use crate::log::{Frames, Log, OsDir, Owner, segment_name};
+    use transport::{NodeId, Token};
+
+    /// A log with the segments 1 to `count`.
+    fn log(directory: &std::path::Path, count: u64) -> Log {
+        let owner = Owner { cluster: "test".into(), node: NodeId(1) };
+        let (mut log, _) = Log::open(Arc::new(OsDir::new(directory)), owner, 1_024).unwrap();
+        let mut frames = Frames::default();
+        for token in 1..=count {
+            frames
+                .push(Token(token), None, |out| std::io::Write::write_all(out, &[7; 600]))
+                .unwrap();
+        }
+        log.append(&mut frames).unwrap();
+        log
+    }
 
     fn lacks(oldest: u64, lacks_open: bool) -> Presence {
-        Presence::LacksSegments { oldest, lacks_open, has_lock: false }
+        Presence::LacksSegments { oldest, lacks_open, has_lock: false, foreign: None }
     }
 
     #[test]
@@ -113,13 +151,20 @@ mod tests {
     fn copy_does_not_replace_open_segment() {
         let directory = tempfile::tempdir().unwrap();
         let dir = OsDir::new(directory.path());
-        let _open = dir.open(&segment_name(1)).unwrap();
-        let needed = NeededSegments::default();
-        needed.begin(&dir, 1, 0);
+        let log = log(directory.path(), 1);
 
-        dir.open("copy").unwrap();
+        dir.open("copy").unwrap().write_at(0, &dir.read(&segment_name(1)).unwrap()).unwrap();
         dir.rename("copy", &segment_name(1)).unwrap();
-        assert_eq!(check(&dir, &needed), Some(lacks(1, true)));
+        assert_eq!(check(&dir, &log.needed), Some(lacks(1, true)));
+    }
+
+    #[test]
+    fn segment_without_its_zeros_is_lost() {
+        let directory = tempfile::tempdir().unwrap();
+        let dir = OsDir::new(directory.path());
+        let log = log(directory.path(), 2);
+        dir.open(&segment_name(1)).unwrap().set_len(1_000).unwrap();
+        assert_eq!(check(&dir, &log.needed), Some(lacks(1, false)));
     }
 
     #[test]
@@ -127,16 +172,15 @@ mod tests {
         let presence = |sequences: &[u64]| {
             let directory = tempfile::tempdir().unwrap();
             let dir = OsDir::new(directory.path());
-            for &sequence in sequences {
-                dir.open(&segment_name(sequence)).unwrap();
+            let needed = Arc::clone(&log(directory.path(), 3).needed);
+            for sequence in (1..=3).filter(|sequence| !sequences.contains(sequence)) {
+                dir.remove(&segment_name(sequence)).unwrap();
             }
-            let needed = NeededSegments::default();
-            (2..=4).for_each(|sequence| needed.begin(&dir, sequence, 0));
             check(&dir, &needed).unwrap()
         };
-        assert_eq!(presence(&[2, 3, 4]), Presence::Complete);
-        assert_eq!(presence(&[1, 2, 4]), lacks(3, false));
-        assert_eq!(presence(&[2, 3]), lacks(4, true));
-        assert_eq!(presence(&[]), lacks(2, true));
+        assert_eq!(presence(&[1, 2, 3]), Presence::Complete);
+        assert_eq!(presence(&[1, 3]), lacks(2, false));
+        assert_eq!(presence(&[1, 2]), lacks(3, true));
+        assert_eq!(presence(&[]), lacks(1, true));
     }
 }

@@ -48,6 +48,10 @@ impl Directory {
         self.deletion.as_ref()?.run(&*self.dir)
     }
 
+    pub(crate) fn take_spared_segment(&self) -> Option<u64> {
+        self.deletion.as_ref()?.take_spared()
+    }
+
     pub(crate) fn restart_check(&mut self) {
         if let Some(deletion) = &mut self.deletion {
             deletion.restart(Instant::now());

@@ -13,26 +13,27 @@ pub(crate) trait Dir: Send + Sync {
     /// Opens a file for reading and writing, and creates it if it does not exist.
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>>;
     /// Reads an existing file. This needs no write access.
-    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.open(name)?.read_all()
-    }
+    fn read(&self, name: &str) -> io::Result<Vec<u8>>;
+    /// Fills `buffer` from an existing file, or fails with `UnexpectedEof`.
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
     fn rename(&self, source: &str, target: &str) -> io::Result<()>;
     /// The identity of the file that has this name, if it is available.
-    fn file_id(&self, _name: &str) -> Option<FileId> {
-        None
-    }
+    fn file_id(&self, name: &str) -> Option<FileId>;
     /// Whether the file is known to be missing, or to have fewer than `bytes` bytes.
-    fn is_shorter(&self, _name: &str, _bytes: u64) -> bool {
-        false
-    }
+    fn is_shorter(&self, name: &str, bytes: u64) -> bool;
     fn remove(&self, name: &str) -> io::Result<()>;
+    fn remove_if_present(&self, name: &str) -> io::Result<()> {
+        match self.remove(name) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
+    }
     /// Makes created, renamed and removed names durable.
     fn sync(&self) -> io::Result<()>;
 }
 
 /// One file of a log.
 pub(crate) trait Storage: Send {
-    fn read_all(&mut self) -> io::Result<Vec<u8>>;
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()>;
     fn len(&mut self) -> io::Result<u64>;
     fn set_len(&mut self, len: u64) -> io::Result<()>;
@@ -64,6 +65,12 @@ impl Dir for OsDir {
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
         fs::read(self.0.path()?.join(name))
+    }
+
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut file = File::open(self.0.path()?.join(name))?;
+        file.seek(SeekFrom::Start(offset))?;
+        file.read_exact(buffer)
     }
 
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
@@ -98,13 +105,6 @@ impl Dir for OsDir {
 }
 
 impl Storage for File {
-    fn read_all(&mut self) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.seek(SeekFrom::Start(0))?;
-        self.read_to_end(&mut bytes)?;
-        Ok(bytes)
-    }
-
     #[cfg(unix)]
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         std::os::unix::fs::FileExt::write_all_at(self, bytes, offset)

@@ -13,7 +13,8 @@
 //! | 30..38 | newest token of the segments before this one |
 //! | 38..46 | end offset of the records in the previous segment |
 //! | 46..110 | length of the cluster's name, one byte, then the name, then zeros |
-//! | 110..124 | zeros |
+//! | 110 | 1 in the first segment of a rewrite, otherwise 0. Before 0.1.5, it is always 0, and is ignored |
+//! | 111..124 | zeros |
 //! | 124..128 | checksum of all bytes before it |
 //!
 //! # Record, 25 bytes and its body
@@ -44,6 +45,7 @@ pub(crate) const CLUSTER_BYTES_MAX: usize = 63;
 const SEQUENCES: Range<u64> = 1..1 << 63;
 
 const MAGIC: &[u8; 8] = b"concordL";
+const REWRITE_FLAG_OFFSET: usize = 110;
 
 /// The cluster and node that a log belongs to.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -59,6 +61,8 @@ pub(super) struct SegmentHeader {
     pub(super) file_bytes: u64,
     pub(super) previous_token: Token,
     pub(super) previous_end: u64,
+    /// Whether the previous segment is the one before a skipped sequence number.
+    pub(super) begins_rewrite: bool,
 }
 
 /// The reason why a segment header is invalid.
@@ -85,6 +89,7 @@ impl SegmentHeader {
         bytes.extend_from_slice(name);
 
         bytes.resize(SEGMENT_HEADER_BYTES - 4, 0);
+        bytes[REWRITE_FLAG_OFFSET] = self.begins_rewrite.into();
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
         let mut header = [0; SEGMENT_HEADER_BYTES];
         header.copy_from_slice(&bytes);
@@ -114,6 +119,7 @@ impl SegmentHeader {
             file_bytes: u64_at(content, 22),
             previous_token: Token(u64_at(content, 30)),
             previous_end: u64_at(content, 38),
+            begins_rewrite: content[REWRITE_FLAG_OFFSET] == 1,
         })
     }
 }
@@ -170,6 +176,12 @@ impl RecordHeader {
             synced,
             body_checksum: u32_at(bytes, 17),
         })
+    }
+
+    /// The checksum in the header that `bytes` begins with. It covers the record's position, and
+    /// the checksum of its body.
+    pub(super) fn checksum(bytes: &[u8]) -> u32 {
+        u32_at(bytes, 21)
     }
 
     /// The body of the record at `offset`, or `None` if it is truncated or corrupt.

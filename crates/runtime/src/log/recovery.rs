@@ -19,9 +19,14 @@
 //! A damaged segment is ignored only if the intact ones after it prove that all its records precede
 //! the `keep_from` of the newest checkpoint.
 //!
+//! The segments after a skipped sequence number are an *unfinished rewrite* if they have no
+//! checkpoint. Nothing in them was acknowledged, so the log before them is used instead. It must be
+//! complete, and end exactly where the rewrite's first header says.
+//!
 //! Recovery verifies every record and keeps none: `stream` reads them for the process afterwards.
 //! Verification changes no file, so it also serves inspections. The repair is a separate step.
 
+use std::io;
 use std::ops::Range;
 
 use transport::Token;
@@ -31,7 +36,8 @@ use super::format::{
     HeaderError, Kind, Owner, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES,
     SegmentHeader,
 };
-use super::{Closed, Tail, segment_name, segment_sequence};
+use super::needed::{Fingerprint, NeededSegments};
+use super::{Closed, Tail, segment_name, segment_sequence, spare};
 use crate::Error;
 
 /// The position from which a process replays the log.
@@ -52,6 +58,8 @@ pub(super) struct Contents {
     end: usize,
     /// Freed segments whose deletion a crash has undone, or that a copy has left behind.
     stray: Vec<u64>,
+    /// The segments of an unfinished rewrite, the oldest first.
+    unfinished: Vec<u64>,
 }
 
 impl Contents {
@@ -66,20 +74,42 @@ impl Contents {
     /// The segments that the newest checkpoint needs, the oldest first.
     pub(super) fn segments(&self) -> impl Iterator<Item = Closed> {
         let needed = self.closed.iter().copied().filter(|it| it.newest >= self.scan.keep_from);
-        let SegmentHeader { sequence, file_bytes, .. } = self.last.header;
-        needed.chain([Closed { sequence, file_bytes, newest: self.scan.newest }])
+        needed.chain([Closed { sequence: self.last.header.sequence, newest: self.scan.newest }])
     }
 
-    /// Repairs the tail, and deletes the stray segments.
-    pub(super) fn repair(self, dir: &dyn Dir) -> Result<Tail, Error> {
+    /// Repairs the tail, deletes the segments that are no part of the log, and adds the others to
+    /// `needed`.
+    pub(super) fn repair(self, dir: &dyn Dir, needed: &NeededSegments) -> Result<Tail, Error> {
+        if !self.unfinished.is_empty() {
+            discard_rewrite(dir, &self.unfinished)
+                .map_err(Error::io("remove an unfinished rewrite"))?;
+        }
         let tail = self.last.into_tail(dir, self.end)?;
         for sequence in self.stray {
             let name = segment_name(sequence);
             dir.remove(&name).map_err(Error::io(format!("remove {name}")))?;
         }
-        let Scan { newest, keep_from, .. } = self.scan;
+
+        let Scan { newest, keep_from, segments, .. } = self.scan;
+        for (header, records) in segments {
+            needed.begin(dir, header, records);
+        }
         Ok(Tail { closed: self.closed.into(), newest, keep_from, ..tail })
     }
+}
+
+/// Deletes an unfinished rewrite. Its sequence numbers will recur, so its records would pass their
+/// checksums in a reused file. The spare goes too, because it may be such a file.
+fn discard_rewrite(dir: &dyn Dir, sequences: &[u64]) -> io::Result<()> {
+    dir.remove_if_present(spare::NAME)?;
+    dir.sync()?;
+
+    // One at a time from the newest, so that a crash leaves a shorter unfinished rewrite.
+    for &sequence in sequences.iter().rev() {
+        dir.remove(&segment_name(sequence))?;
+        dir.sync()?;
+    }
+    Ok(())
 }
 
 /// Verifies the log. Returns `None` if there is no segment.
@@ -88,16 +118,80 @@ pub(super) fn verify(dir: &dyn Dir, owner: &Owner) -> Result<Option<Contents>, E
     let mut sequences: Vec<u64> = names.iter().filter_map(|n| segment_sequence(n)).collect();
     sequences.sort_unstable();
 
-    // Segments are freed oldest first. A crash may undo some of those deletions, so only the last
-    // contiguous run of segments is used.
-    let gap = |pair: &[u64]| pair[0] + 1 != pair[1];
-    let first = sequences.windows(2).rposition(gap).map_or(0, |index| index + 1);
-    let mut outcome = verify_from(dir, owner, &sequences, first);
+    match verify_last_run(dir, owner, &sequences) {
+        Err(missing @ Error::Missing { .. }) => {
+            verify_before_rewrite(dir, owner, &sequences)?.map(Some).ok_or(missing)
+        }
+        outcome => outcome,
+    }
+}
 
+/// Verifies the log that precedes an unfinished rewrite. Returns `None` if the last run of segments
+/// is no such rewrite.
+fn verify_before_rewrite(
+    dir: &dyn Dir,
+    owner: &Owner,
+    sequences: &[u64],
+) -> Result<Option<Contents>, Error> {
+    let (older, rewrite) = sequences.split_at(last_run_start(sequences));
+    let mut scan = Scan::default();
+    for &sequence in rewrite {
+        Segment::open(dir, owner, sequence)?.scan(&mut scan, None)?;
+    }
+    if scan.replay_start.checkpoint.is_some() || rewrite[0] <= 2 {
+        return Ok(None);
+    }
+
+    // The gap may also be a lost segment. Then the older ones are not at fault.
+    let first = Segment::open(dir, owner, rewrite[0])?;
+    if let Err(error) = verify_junction(dir, owner, older, &first.header) {
+        return if first.begins_rewrite() { Err(error) } else { Ok(None) };
+    }
+    drop(first);
+
+    let contents = verify_last_run(dir, owner, older)?;
+    Ok(contents.map(|contents| Contents { unfinished: rewrite.to_vec(), ..contents }))
+}
+
+/// Verifies that the `older` segments end exactly where the first header of a rewrite says.
+fn verify_junction(
+    dir: &dyn Dir,
+    owner: &Owner,
+    older: &[u64],
+    rewrite: &SegmentHeader,
+) -> Result<(), Error> {
+    let sequence = rewrite.sequence - 2;
+    if older.last() != Some(&sequence) {
+        return Err(Error::Missing { file: segment_name(sequence) });
+    }
+
+    let last = Segment::open(dir, owner, sequence)?;
+    let mut scan = Scan { newest: last.header.previous_token, ..Scan::default() };
+    let end = last.scan(&mut scan, None)?;
+    if end as u64 != rewrite.previous_end || scan.newest != rewrite.previous_token {
+        return Err(last.damaged(end));
+    }
+    Ok(())
+}
+
+/// The index at which the last contiguous run of sequence numbers begins.
+fn last_run_start(sequences: &[u64]) -> usize {
+    let gap = |pair: &[u64]| pair[0] + 1 != pair[1];
+    sequences.windows(2).rposition(gap).map_or(0, |index| index + 1)
+}
+
+/// Verifies the last contiguous run of segments. The earlier ones were freed, oldest first, and a
+/// crash has undone some of those deletions.
+fn verify_last_run(
+    dir: &dyn Dir,
+    owner: &Owner,
+    sequences: &[u64],
+) -> Result<Option<Contents>, Error> {
+    let mut outcome = verify_from(dir, owner, sequences, last_run_start(sequences));
     while let Err(Error::Damaged { file, .. }) = &outcome
         && let Some(damaged) = sequences.iter().position(|it| segment_name(*it) == *file)
     {
-        match verify_from(dir, owner, &sequences, damaged + 1) {
+        match verify_from(dir, owner, sequences, damaged + 1) {
             Ok(Some(later)) if later.replay_start().checkpoint.is_some() => return Ok(Some(later)),
             // Nothing proves that the damaged segment is obsolete.
             Ok(_) | Err(Error::Missing { .. }) => break,
@@ -136,11 +230,7 @@ fn verify_from(
                 if intact_to != end || scan.newest != successor.header.previous_token {
                     return Err(segment.damaged(intact_to));
                 }
-                closed.push(Closed {
-                    sequence,
-                    file_bytes: segment.header.file_bytes,
-                    newest: scan.newest,
-                });
+                closed.push(Closed { sequence, newest: scan.newest });
             }
             None => {
                 let end = segment.scan(&mut scan, None)?;
@@ -156,7 +246,14 @@ fn verify_from(
         return Err(Error::Missing { file });
     }
 
-    Ok(tail.map(|(last, end)| Contents { scan, closed, last, end, stray: stray.to_vec() }))
+    Ok(tail.map(|(last, end)| Contents {
+        scan,
+        closed,
+        last,
+        end,
+        stray: stray.to_vec(),
+        unfinished: Vec::new(),
+    }))
 }
 
 /// The owner of the log in a data directory.
@@ -186,6 +283,8 @@ struct Scan {
     newest: Token,
     keep_from: Token,
     replay_start: ReplayStart,
+    /// The header and the records of each scanned segment.
+    segments: Vec<(SegmentHeader, Fingerprint)>,
 }
 
 /// A record with valid checksums.
@@ -253,6 +352,7 @@ impl Segment {
     /// Verifies the records up to `end`, or up to the first one that is not intact. Returns the
     /// offset at which it stopped.
     fn scan(&self, scan: &mut Scan, end: Option<usize>) -> Result<usize, Error> {
+        let mut records = Fingerprint::default();
         let mut offset = SEGMENT_HEADER_BYTES;
         while end.is_none_or(|end| offset < end)
             && let Some(record) = self.record(offset)?
@@ -268,9 +368,20 @@ impl Segment {
                     keep_from: keep_from.max(scan.replay_start.keep_from),
                 };
             }
+            records.push(offset, &self.bytes[offset..]);
             offset = record.content.end;
         }
+        scan.segments.push((self.header.clone(), records));
         Ok(offset)
+    }
+
+    /// Whether this segment is known to begin a rewrite. Release 0.1.4 sets no flag, but only a
+    /// rewrite leaves the previous segment while the next record still fits.
+    fn begins_rewrite(&self) -> bool {
+        let free_bytes = self.header.file_bytes.saturating_sub(self.header.previous_end);
+        let fits = |first: Record| (first.content.end - SEGMENT_HEADER_BYTES) as u64 <= free_bytes;
+        self.header.begins_rewrite
+            || self.record(SEGMENT_HEADER_BYTES).ok().flatten().is_some_and(fits)
     }
 
     /// Fails if a later record or a seal proves that the unreadable bytes at `end` were durable.

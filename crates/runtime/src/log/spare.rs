@@ -78,7 +78,11 @@ impl Spare {
     /// Reuses the file of an obsolete segment as the spare, or removes it.
     pub(super) fn recycle(&mut self, name: &str) -> io::Result<()> {
         self.join_allocation(false);
-        let fits = self.dir.open(name)?.len()? == self.bytes;
+        let fits = match self.dir.open(name) {
+            // An operator has put back a read-only copy.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => false,
+            file => file?.len()? == self.bytes,
+        };
         match self.state {
             State::Absent if fits => {
                 self.dir.rename(name, NAME)?;

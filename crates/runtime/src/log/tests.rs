@@ -1,6 +1,8 @@
 //! Tests of the write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
+mod foreign;
 mod power;
+mod rewrite;
 mod stream;
 
 use std::sync::Arc;
@@ -397,22 +399,6 @@ fn damaged_segment_is_ignored_only_if_obsolete() {
     }
 }
 
-#[test]
-fn incomplete_rewrite_is_rejected_even_with_all_older_segments() {
-    let disk = new_disk();
-    let (mut log, _) = open(&disk).unwrap();
-    let mut queued = frames(1..=3, None);
-    let mut rewrite = frames(4..=5, None);
-    rewrite.mark_rewrite(0);
-    queued.append(&mut rewrite);
-    log.append(&mut queued).unwrap();
-    assert!(matches!(open(&disk.copy()), Err(Error::Missing { .. })));
-
-    log.append(&mut frames([6], Some(4))).unwrap();
-    assert_eq!(disk.segments().len(), 1);
-    assert_eq!(open(&disk.copy()).unwrap().1, expected(4..=6));
-}
-
 // Recovery computes the number before a segment's, and the writer those after it.
 #[test]
 fn impossible_sequence_number_is_damage() {
@@ -423,6 +409,7 @@ fn impossible_sequence_number_is_damage() {
             file_bytes: SEGMENT_BYTES,
             previous_token: Token(7),
             previous_end: 0,
+            begins_rewrite: false,
         };
         assert_eq!(SegmentHeader::decode(&header.encode()), Err(HeaderError::Damaged));
     }

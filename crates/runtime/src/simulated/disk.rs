@@ -20,6 +20,7 @@ use std::{fmt, mem};
 use transport::environment::Choose;
 
 use super::inodes::{Change, Directory, File, Inode, Rename, Survivors};
+use crate::data_directory::FileId;
 use crate::log::{Dir, Storage};
 
 const ROOT: Inode = 0;
@@ -293,6 +294,27 @@ impl Dir for SimulatedDisk {
         Ok(Box::new(self.open_file(name)?))
     }
 
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        Self::read(self, name)
+    }
+
+    fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut state = self.running()?;
+        let inode = state.find(name)?;
+        let mut rest = state.file(inode)?.cached.get(offset as usize..).unwrap_or_default();
+        io::Read::read_exact(&mut rest, buffer)
+    }
+
+    fn file_id(&self, name: &str) -> Option<FileId> {
+        self.state().find(name).ok().map(FileId::simulated)
+    }
+
+    fn is_shorter(&self, name: &str, bytes: u64) -> bool {
+        let state = self.state();
+        let file = state.find(name).ok().and_then(|inode| state.files.get(&inode));
+        file.is_none_or(|file| (file.cached.len() as u64) < bytes)
+    }
+
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
         Self::rename(self, source, target)
     }
@@ -319,10 +341,6 @@ impl OpenFile {
 }
 
 impl Storage for OpenFile {
-    fn read_all(&mut self) -> io::Result<Vec<u8>> {
-        Ok(self.disk.running()?.file(self.inode)?.cached.clone())
-    }
-
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let offset = offset as usize;
         let growth = (offset + bytes.len()).saturating_sub(self.len()? as usize);

@@ -14,5 +14,7 @@ mod large;
 mod lost_files;
 mod monitoring;
 mod nodes;
+#[cfg(unix)]
+mod rewrites;
 #[cfg(feature = "simulate")]
 mod simulation;

@@ -77,6 +77,13 @@ impl Node {
         self.process.0.try_wait().expect("a state").is_none()
     }
 
+    /// Sends SIGTERM, and returns the exit code.
+    #[cfg(unix)]
+    pub(crate) fn terminate(&mut self) -> Option<i32> {
+        super::signal("-TERM", &self.process.0.id().to_string());
+        super::wait_for("an exit", || self.process.0.try_wait().expect("a state")).code()
+    }
+
     pub(crate) fn request(&self, command: &str) -> String {
         request(self.port, command)
     }

@@ -22,7 +22,7 @@ fn first_needed(last: u64) -> u64 {
 }
 
 /// The states in which a power loss can leave a disk.
-fn crash_states(disk: &Disk) -> Vec<Disk> {
+pub(super) fn crash_states(disk: &Disk) -> Vec<Disk> {
     let mut crash_states = Vec::new();
     for names in 0..1_u32 << disk.unsynced_names() {
         for (bytes, lengths) in [(false, false), (false, true), (true, false), (true, true)] {

@@ -90,9 +90,9 @@ fn undecodable_record_fails_with_its_offset() {
 fn empty_segment_is_skipped() {
     let disk = numbered_log(3, &[]);
     let (mut log, _) = open(&disk).unwrap();
-    log.begin_next(0).unwrap();
+    log.begin(log.tail.sequence + 1, 0).unwrap();
     assert_eq!(tokens(stream(&disk).unwrap()).unwrap(), [1, 2, 3]);
-    log.begin_next(0).unwrap();
+    log.begin(log.tail.sequence + 1, 0).unwrap();
     let mut frames = Frames::default();
     frames.push(Token(7), None, |out| Bincode.encode(&7_u64, out, 9)).unwrap();
     log.append(&mut frames).unwrap();
