@@ -58,7 +58,7 @@ struct Segment {
     expected: Expected,
 }
 
-/// What an inspection requires of a file.
+/// The expected state of a segment's file.
 #[derive(Clone, Debug)]
 struct Expected {
     header: SegmentHeader,
