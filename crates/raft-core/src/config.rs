@@ -57,7 +57,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `outcome_timeout` | 10 s | Clients of a deposed leader should time out sooner. |
 /// | `disk_timeout` | 5 s | A leader with a stalled disk should step down sooner. |
 /// | `kept_bytes_max` | 16 MiB | Followers often lag by more than this, and so need a snapshot. |
-/// | `election_delay` | 0 | This node should become leader only if no other node can. |
+/// | `election_delay` | 0 | After a leader fails, other nodes should campaign before this one. |
 /// | `last_applied` | none | The state machine is persistent. |
 /// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
 /// | `import_state` | off | A new cluster starts from an existing database. |
@@ -180,6 +180,10 @@ impl Config {
     /// snapshot, [`Event::Restore`](crate::Event::Restore) replaces it entirely; store the
     /// snapshot's index with the chunk that has `is_last`. Each chunk may have its own transaction:
     /// after a crash between two, the node restores the snapshot again from its first chunk.
+    ///
+    /// A `SnapshotSchedule` sees the entries up to `index` only through
+    /// [`count_recovered`](crate::compaction::SnapshotSchedule::count_recovered). If a leader
+    /// replaces one of them, the node warns (`applied-entries-overwritten`).
     ///
     /// The state may also be ahead of this node's log. The node then follows a leader, but does not
     /// campaign, and does not vote for a candidate whose log ends before `index`. A restored
@@ -428,8 +432,11 @@ impl Config {
         self
     }
 
-    /// Adds a delay to this node's election timeout, which lowers its election priority. The node
-    /// still becomes leader if no other node can.
+    /// Delays this node's campaign after an election timeout, which lowers its election priority. It
+    /// notices a lost leader on time, and still becomes leader if no other node can.
+    ///
+    /// A leadership transfer ignores the delay. The
+    /// [guide](crate::docs::leadership#election-priority) shows how to hand the leadership on.
     #[must_use]
     pub fn election_delay(mut self, delay: Duration) -> Self {
         self.election_delay_ns = nanos(delay);

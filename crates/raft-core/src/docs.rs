@@ -75,6 +75,7 @@ pub mod storage {}
 #[doc = include_str!("../docs/testing-storage.md")]
 pub mod testing_storage {}
 
+/// [leadership]: crate::docs::leadership#stepping-down
 /// [reads]: crate::docs::reads
 ///
 #[doc = include_str!("../docs/tuning.md")]

@@ -84,6 +84,8 @@ mod snapshot;
 
 pub mod status;
 
+mod unhashed;
+
 #[doc(no_inline)]
 pub use {quorum, quorum::QuorumSystem, transport};
 

@@ -257,6 +257,15 @@ impl<T: Command> Log<T> {
         start.min(to)
     }
 
+    /// The weight of the retained entries after `previous`, up to `last`.
+    pub(crate) fn weight_after(&self, previous: Index, last: Index) -> usize {
+        if previous >= last {
+            return 0;
+        }
+        let weights = self.range(previous.next(), last).map(|batch| batch.weight_bytes());
+        weights.fold(0, usize::saturating_add)
+    }
+
     /// The entries in `from..=to`, batch by batch.
     pub fn range(&self, from: Index, to: Index) -> impl Iterator<Item = Batch<T>> + '_ {
         let start = self.slot(from).unwrap_or(0);

@@ -38,8 +38,9 @@
 //! | slow links | `slow_start`, `link_delay`, `congestion` |
 //! | log catch-up from a peer | `catch_up`, `sources` |
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
-//! | client requests | `requests`, `reads`, `rounds`, `apply`, `status` |
-//! | log compaction | `snapshots`, `install` |
+//! | client requests | `requests`, `reads`, `rounds`, `apply` |
+//! | monitoring | `status`, `diagnostics` |
+//! | log compaction | `snapshots`, `install`, `retention` |
 //! | external snapshots | `external`, `views`, `staging` |
 //! | membership changes | `membership` |
 //!
@@ -50,6 +51,7 @@ mod appends;
 mod apply;
 mod catch_up;
 mod congestion;
+mod diagnostics;
 pub(crate) mod durability;
 mod election;
 pub(crate) mod external;
@@ -65,6 +67,7 @@ mod membership;
 mod progress;
 mod reads;
 mod requests;
+mod retention;
 mod rewrite;
 mod rounds;
 mod sizing;
@@ -89,11 +92,14 @@ use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
 use crate::parts::AppendResult;
 use crate::record::Durable;
+use crate::status::{StepDown, StepDownCause};
+use crate::unhashed::Unhashed;
 use crate::{
     Command, Config, Event, Index, Log, Members, Message, Record, RecoverError, Refusal, Request,
     Term,
 };
 use congestion::Congestion;
+use diagnostics::Diagnostics;
 use durability::Durability;
 use external::External;
 use follower::Payload;
@@ -152,7 +158,8 @@ pub struct Raft<T> {
     link_delay: LinkDelay,
     congestion: Option<Box<Congestion>>,
     sizer: Sizer<T>,
-    /// The election deadline. A message from the leader or a granted vote resets it.
+    /// The end of the election timeout, without `election_delay`. A message from the leader or a
+    /// granted vote resets it.
     election_due: Time,
     /// When this node last received a request from the current leader.
     leader_contact: Option<Time>,
@@ -168,6 +175,7 @@ pub struct Raft<T> {
     has_withheld_election: bool,
     ignored: u64,
     external: External<T>,
+    diagnostics: Unhashed<Diagnostics>,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -421,7 +429,8 @@ impl<T: Command> Process for Raft<T> {
 
         let role_due = match &self.role {
             RoleState::Leader(leadership) => leadership.due(),
-            _ => self.election_due,
+            RoleState::Follower { leader: Some(_) } => self.election_due,
+            _ => self.campaign_due(),
         };
         Some(self.waiting.orphans_due().map_or(role_due, |due| due.min(role_due)))
     }
@@ -579,8 +588,10 @@ impl<T: Command> Raft<T> {
         if self.has_undelivered() {
             // Step down first if necessary, or the leader's keepalives would continue through
             // another long step.
-            if !cx.step_limit().is_zero() && !self.passes_checks(cx) {
-                return self.become_follower(self.term, cx);
+            if !cx.step_limit().is_zero()
+                && let Err(cause) = self.check_leadership(cx)
+            {
+                return self.step_down(cause, cx);
             }
             self.deliver(cx);
         }
@@ -595,7 +606,7 @@ impl<T: Command> Raft<T> {
         // After a long step, the leader's heartbeats may still be queued. So the timeout is
         // measured against the inputs that were processed, not against the clock.
         if cx.caught_up_to() >= self.election_due {
-            self.begin_election(cx);
+            self.on_election_timeout(cx);
         }
     }
 
@@ -639,6 +650,13 @@ impl<T: Command> Raft<T> {
         let previous_role = mem::replace(&mut self.role, RoleState::Follower { leader: None });
         self.leader_contact = None;
         if let RoleState::Leader(leadership) = previous_role {
+            if is_newer {
+                let is_transfer = leadership.transfer.is_some_and(|it| it.is_sent);
+                let cause =
+                    if is_transfer { StepDownCause::Transfer } else { StepDownCause::HigherTerm };
+                self.diagnostics.0.last_step_down = Some(StepDown { cause, term: known.term });
+            }
+
             if let Some(transfer) = leadership.transfer {
                 self.end_transfer(transfer, is_newer, cx);
             } else {
@@ -742,6 +760,7 @@ impl<T: Command> Raft<T> {
             ballot: Token::NONE,
             recovered: durable.newest,
             durability: Durability::recovered(durable.log.last().index, durable.marks),
+            diagnostics: Unhashed(Diagnostics::new(config, durable.log.last().index)),
             commit,
             applied: Index(0),
             restoring: snapshot.is_some().then_some(Index(0)),

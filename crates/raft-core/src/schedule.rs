@@ -13,12 +13,14 @@ use alloc::vec::Vec;
 
 use transport::{RequestId, Token};
 
-use crate::{Batch, Command, Event, Index, Request};
+use crate::compaction::Snapshot;
+use crate::{Batch, Command, Event, Index, Raft, Request};
 
-/// Decides when the application of a [`Raft`](crate::Raft) node writes the next snapshot chunk.
+/// Decides when the application of a [`Raft`] node writes the next snapshot chunk.
 ///
 /// Pass it every event and every durable sequence number, and call
-/// [`next_action`](Self::next_action) after each step. The `kv` crate is an example.
+/// [`next_action`](Self::next_action) after each step. The `kv` crate is an example. An
+/// application that persists its state also calls [`count_recovered`](Self::count_recovered).
 ///
 /// An application outside the process, such as a `Handler` of the `runtime` crate, receives events
 /// only after their records are durable. It passes [`Token::NONE`] with each event, and need not
@@ -45,6 +47,8 @@ pub struct SnapshotSchedule {
     bytes: usize,
     /// The size of the last snapshot in bytes.
     size: usize,
+    /// Raft rejects a snapshot until it has caught up with a persistent state machine.
+    awaits_commit: bool,
     writing: Option<SnapshotInProgress>,
     /// The newest record known to be durable.
     durable: Token,
@@ -86,11 +90,29 @@ impl SnapshotSchedule {
             entries: 0,
             bytes: 0,
             size: 0,
+            awaits_commit: false,
             writing: None,
             durable: Token::NONE,
             taken: 0,
             loaded: 0,
         }
+    }
+
+    /// Counts the recovered entries that [`Config::last_applied`](crate::Config::last_applied) or an
+    /// external snapshot covers. Call it once after recovery, before the first event.
+    ///
+    /// Raft does not deliver those entries again, so a node that restarts often would otherwise
+    /// never take a snapshot. None is due before the next committed entry. The
+    /// [guide](crate::docs::storage#persistent-state-machines) has an example.
+    pub fn count_recovered<T: Command>(&mut self, raft: &Raft<T>) {
+        let applied = raft.config().last_applied;
+        let compacted = raft.snapshot().map_or(Index(0), |it| it.position.index);
+        self.entries = self.entries.saturating_add(applied.0.saturating_sub(compacted.0));
+        self.bytes = self.bytes.saturating_add(raft.log().weight_after(compacted, applied));
+
+        // No `Restore` reports the size of a snapshot that the state machine includes.
+        self.size = raft.snapshot().map_or(0, Snapshot::weight_bytes);
+        self.awaits_commit = applied > compacted;
     }
 
     /// Notes that every record up to `token` is durable.
@@ -102,6 +124,7 @@ impl SnapshotSchedule {
     pub const fn request(&mut self) {
         if self.writing.is_none() {
             self.entries = u64::MAX;
+            self.awaits_commit = false;
         }
     }
 
@@ -132,6 +155,7 @@ impl SnapshotSchedule {
     }
 
     fn grow<T: Command>(&mut self, batch: &Batch<T>) {
+        self.awaits_commit = false;
         self.entries = self.entries.saturating_add(batch.len() as u64);
         self.bytes = self.bytes.saturating_add(batch.weight_bytes());
     }
@@ -161,6 +185,7 @@ impl SnapshotSchedule {
                 SnapshotAction::Rest
             }
             Some(_) => SnapshotAction::Continue,
+            None if self.awaits_commit => SnapshotAction::Rest,
             None => {
                 let is_due = has_reached(self.entries, self.entries_min.max(keys as u64))
                     || has_reached(self.bytes as u64, self.bytes_min.max(self.size) as u64);

@@ -3,7 +3,7 @@
 //! A snapshot replaces a prefix of the log with a shorter sequence that has the same effect. Its
 //! commands are numbered from 1. Like log entries, they share memory with messages and records.
 
-use crate::{Log, Members, Position};
+use crate::{Batch, Log, Members, Position};
 
 /// The state machine as of the entry at [`position`](Self::position), represented as commands.
 ///
@@ -33,6 +33,10 @@ impl<T> Snapshot<T> {
     #[must_use]
     pub const fn commands(&self) -> &Log<T> {
         &self.commands
+    }
+
+    pub(crate) fn weight_bytes(&self) -> usize {
+        self.commands.batches().iter().map(Batch::weight_bytes).fold(0, usize::saturating_add)
     }
 }
 

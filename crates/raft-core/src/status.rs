@@ -1,6 +1,7 @@
 //! Node status and replication progress, for monitoring.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use transport::{NodeId, Time};
 
@@ -34,6 +35,56 @@ pub struct Status {
     pub unwritten_bytes: usize,
     /// The replication progress of the other members. Empty unless this node is the leader.
     pub peers: Vec<Peer>,
+    /// The last time that this node lost the leadership, if that happened since it started.
+    pub last_step_down: Option<StepDown>,
+    /// The minimum election timeout in effect. It exceeds the configured one during a transfer on a
+    /// slow link, and does not include [`election_delay`](crate::Config::election_delay).
+    pub election_timeout: Duration,
+}
+
+/// The end of a node's leadership.
+///
+/// ```
+/// use raft_core::status::StepDownCause;
+/// use raft_core::transport::NodeId;
+/// use raft_core::transport::cluster::Cluster;
+/// use raft_core::{Config, Raft, Term};
+/// let ids @ [one, ..] = [1, 2, 3].map(NodeId);
+/// let mut cluster = Cluster::<Raft<u64>>::new(ids, |id| Config::new(id, ids).unwrap()).start()?;
+/// cluster.wake(one)?;
+/// cluster.settle()?;
+///
+/// cluster.partition(&[one]);
+/// cluster.run(std::time::Duration::from_secs(1))?;
+/// let step_down = cluster.running(one)?.status().last_step_down.unwrap();
+/// assert_eq!((step_down.cause, step_down.term), (StepDownCause::QuorumLost, Term(1)));
+/// # Ok::<(), raft_core::transport::cluster::ClusterError>(())
+/// ```
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub struct StepDown {
+    /// Why the node stepped down.
+    pub cause: StepDownCause,
+    /// The term in which it was the leader.
+    pub term: Term,
+}
+
+/// Why a leader stepped down.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[non_exhaustive]
+pub enum StepDownCause {
+    /// No write quorum responded for an election timeout (CheckQuorum).
+    QuorumLost,
+    /// Its disk completed no write for [`disk_timeout`](crate::Config::disk_timeout).
+    DiskStalled,
+    /// Another node had begun an election.
+    HigherTerm,
+    /// It transferred the leadership on request.
+    Transfer,
+    /// Its removal from the voters was committed.
+    Removed,
 }
 
 /// The leader's view of another member.

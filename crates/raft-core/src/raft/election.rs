@@ -21,9 +21,28 @@ impl<T: Command> Raft<T> {
     pub(super) fn reset_election(&mut self, cx: &mut Context<'_, Self>) {
         let min_ns = self.config.election_timeout_ns;
         let extra_ns = cx.choose(min_ns);
-        let wait_ns = min_ns.saturating_add(extra_ns);
-        self.election_due =
-            cx.now().plus_nanos(wait_ns.saturating_add(self.config.election_delay_ns));
+        self.election_due = cx.now().plus_nanos(min_ns.saturating_add(extra_ns));
+    }
+
+    pub(super) const fn campaign_due(&self) -> Time {
+        self.election_due.plus_nanos(self.config.election_delay_ns)
+    }
+
+    /// Campaigns, unless `election_delay` postpones that. The leader counts as lost in either case.
+    #[cold]
+    pub(super) fn on_election_timeout(&mut self, cx: &mut Context<'_, Self>) {
+        if cx.caught_up_to() >= self.campaign_due() {
+            self.begin_election(cx);
+        } else if self.leader().is_some() {
+            self.forget_leader(cx);
+        }
+    }
+
+    /// Clears an unresponsive leader, so that reads end and clients are not redirected to it.
+    fn forget_leader(&mut self, cx: &mut Context<'_, Self>) {
+        let known = self.known_leader();
+        self.role = RoleState::Follower { leader: None };
+        self.announce_leader(known, cx);
     }
 
     /// Starts the Pre-Vote phase after an election timeout.
@@ -35,11 +54,8 @@ impl<T: Command> Raft<T> {
             return;
         }
 
-        // A node that cannot campaign still clears the unresponsive leader, so that it stops
-        // redirecting clients to it.
         if !self.may_campaign() {
-            self.role = RoleState::Follower { leader: None };
-            return self.announce_leader(known, cx);
+            return self.forget_leader(cx);
         }
 
         let Some(term) = self.term.next() else {
@@ -48,7 +64,10 @@ impl<T: Command> Raft<T> {
 
         // After a leader is lost, a node with a newer log will probably win. Catch-up is worth its
         // traffic only once a whole timeout has passed without a leader.
-        if known.leader.is_none() {
+        let silence_ns = self.config.election_timeout_ns.saturating_mul(2);
+        let is_just_forgotten = self.config.election_delay_ns > 0
+            && self.leader_contact.is_some_and(|at| cx.now() < at.plus_nanos(silence_ns));
+        if known.leader.is_none() && !is_just_forgotten {
             self.want_catch_up(cx.now());
         }
 

@@ -251,6 +251,7 @@ impl<T: Command> Raft<T> {
     /// appends its replacement next.
     fn truncate(&mut self, from: Index, cx: &mut Context<'_, Self>) {
         if from <= self.log.last().index {
+            self.warn_if_applied(from, cx);
             self.log.truncate(from);
             // A configuration is in effect only while its entry is in the log.
             self.members.truncate(from);

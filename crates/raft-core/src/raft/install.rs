@@ -33,7 +33,7 @@ pub(super) struct Install {
     /// The last command of each unacknowledged chunk.
     in_flight: [Option<Index>; IN_FLIGHT_MAX],
     /// The weight (estimated size in bytes) of the largest chunk sent.
-    part_bytes: usize,
+    pub(super) part_bytes: usize,
     /// The oldest unacknowledged probe.
     probe: Option<Probe>,
     /// When the transfer began, advanced, or was last probed.

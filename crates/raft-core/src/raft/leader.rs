@@ -23,6 +23,7 @@ use super::transfer::Transfer;
 use super::{Raft, RoleState};
 use crate::config::nanos;
 use crate::parts::{AppendResult, Entries};
+use crate::status::StepDownCause;
 use crate::{Batch, Command, Index, Message, Term};
 
 /// The maximum size of the entries in a probe, an append that searches for the peer's match index
@@ -103,10 +104,10 @@ impl<T: Command> Raft<T> {
     /// ReadIndex round and sends heartbeats.
     pub(super) fn lead(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        if !self.passes_checks(cx) {
+        if let Err(cause) = self.check_leadership(cx) {
             // Step down before appending the buffered proposals, so that they are rejected instead
             // of ending with an unknown outcome.
-            return self.become_follower(self.term, cx);
+            return self.step_down(cause, cx);
         }
 
         self.expire_transfer(cx);
@@ -139,15 +140,18 @@ impl<T: Command> Raft<T> {
         self.complete_reads(cx);
     }
 
-    /// Runs CheckQuorum and the disk check, once per election timeout. Returns `false` if the
+    /// Runs CheckQuorum and the disk check, once per election timeout. An error means that the
     /// leader must step down.
-    pub(super) fn passes_checks(&mut self, cx: &mut Context<'_, Self>) -> bool {
+    pub(super) fn check_leadership(
+        &mut self,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), StepDownCause> {
         let now = cx.now();
         let RoleState::Leader(leadership) = &mut self.role else {
-            return true;
+            return Ok(());
         };
         if now < leadership.quorum_due {
-            return true;
+            return Ok(());
         }
 
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
@@ -164,7 +168,12 @@ impl<T: Command> Raft<T> {
         let must_yield = must_yield && !is_irreplaceable;
         let must_yield =
             must_yield && (!self.is_rewriting_log() || self.confirm_followers_write(cx));
-        self.is_quorum_active(self.check_quorum_time(cx.caught_up_to())) && !must_yield
+        if must_yield {
+            return Err(StepDownCause::DiskStalled);
+        }
+
+        let has_quorum = self.is_quorum_active(self.check_quorum_time(cx.caught_up_to()));
+        if has_quorum { Ok(()) } else { Err(StepDownCause::QuorumLost) }
     }
 
     /// Whether a write quorum, including this node, responded within the last election timeout.
@@ -343,6 +352,7 @@ impl<T: Command> Raft<T> {
         round: u64,
         cx: &Context<'_, Self>,
     ) -> bool {
+        let silence_ns_max = self.regular_silence_ns_max();
         let RoleState::Leader(leadership) = &mut self.role else {
             return false;
         };
@@ -366,7 +376,8 @@ impl<T: Command> Raft<T> {
             }
         }
 
-        if progress.slow_start.is_some() {
+        if cx.now() > previous_contact.plus_nanos(silence_ns_max) {
+            progress.sent_before_silence.0 = progress.next.previous();
             self.pace_transfer(slot, nanos(cx.now().since(previous_contact)), cx.now());
         }
         true
@@ -398,9 +409,14 @@ impl<T: Command> Raft<T> {
         match verdict {
             AppendResult::Matched { index } if index > last => return self.ignore(),
             AppendResult::Matched { index } => {
+                let has_advanced = index > progress.matched;
                 progress.matches(index);
                 if progress.is_fully_sent(last) {
                     progress.slow_start = None;
+                    progress.advance.0.was_outrun = false;
+                    progress.advance.0.at = None;
+                } else if has_advanced {
+                    progress.advance.0.at = Some(cx.now());
                 }
                 if index > self.commit {
                     self.leader_commit(cx);

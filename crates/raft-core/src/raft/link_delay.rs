@@ -42,7 +42,7 @@ pub(super) struct LinkDelay {
     raised_in: Term,
 }
 
-impl<T: Command> Raft<T> {
+impl<T> Raft<T> {
     /// The extension of timeouts: this estimate or that of `congestion`, with a margin for jitter.
     #[inline]
     pub(super) fn allowance_ns(&self) -> u64 {
@@ -51,6 +51,13 @@ impl<T: Command> Raft<T> {
         delay_ns.saturating_add(delay_ns / 2)
     }
 
+    /// The silence after which a leader counts as down.
+    pub(super) fn leader_timeout_ns(&self) -> u64 {
+        self.config.election_timeout_ns.saturating_add(self.allowance_ns())
+    }
+}
+
+impl<T: Command> Raft<T> {
     /// Whether a message of this size can cause an election timeout.
     const fn is_large(&self, bytes: usize) -> bool {
         transmit_ns_max(bytes) >= self.config.election_timeout_ns
@@ -95,11 +102,6 @@ impl<T: Command> Raft<T> {
             waited_ns = waited_ns.max(self.link_delay.delay_ns);
         }
         self.measure_link(bytes, waited_ns);
-    }
-
-    /// The silence after which a leader counts as down.
-    pub(super) fn leader_timeout_ns(&self) -> u64 {
-        self.config.election_timeout_ns.saturating_add(self.allowance_ns())
     }
 
     /// Restarts the election timer after a message that a large one may follow.

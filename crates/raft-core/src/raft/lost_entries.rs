@@ -11,15 +11,11 @@
 //!
 //! The leader does not repair the log, because the follower may have forgotten its vote too.
 
-use core::time::Duration;
-
 use transport::{Context, Time, Warning};
 
+use super::diagnostics::WARNING_INTERVAL;
 use super::{Raft, RoleState};
 use crate::{Command, Index};
-
-/// The warning is repeated, so that monitoring shows it while the follower is stalled.
-const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The peer had acknowledged the entries up to `matched` before `round` began.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]

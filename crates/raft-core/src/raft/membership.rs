@@ -20,6 +20,7 @@ use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::config::error::VOTERS_MAX;
 use crate::members::Roster;
+use crate::status::StepDownCause;
 use crate::{
     Batch, Command, Event, Index, Members, Message, Outcome, Position, Record, Refusal, Request,
 };
@@ -333,7 +334,7 @@ impl<T: Command> Raft<T> {
                 let term = self.term;
                 cx.send_early(successor, Message::TimeoutNow { term });
             }
-            self.become_follower(self.term, cx);
+            self.step_down(StepDownCause::Removed, cx);
         }
     }
 }

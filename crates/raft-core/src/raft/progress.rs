@@ -10,12 +10,15 @@
 //! sent the whole log, `slow_start` limits its window.
 
 use alloc::collections::VecDeque;
+use core::mem;
 
 use transport::Time;
 
 use super::install::Install;
 use super::lost_entries::SuspectedLoss;
-use super::slow_start::SlowStart;
+use super::retention::Advance;
+use super::slow_start::{SMALL_BYTES, SlowStart};
+use crate::unhashed::Unhashed;
 use crate::{Index, Position};
 
 /// The leader's replication state for one peer.
@@ -46,7 +49,10 @@ pub(super) struct Progress {
     pub(super) probe_bytes: usize,
     /// `None` once the peer has caught up.
     pub(super) slow_start: Option<SlowStart>,
+    /// The last entry sent before the peer's latest long silence ended.
+    pub(super) sent_before_silence: Unhashed<Index>,
     pub(super) suspected_loss: Option<SuspectedLoss>,
+    pub(super) advance: Unhashed<Advance>,
 }
 
 /// Consecutive entries that count against a byte limit until they are acknowledged or committed.
@@ -65,7 +71,7 @@ pub(super) enum Mode {
 
 impl Progress {
     /// The initial progress after an election.
-    pub(super) const fn new(next: Index, now: Time) -> Self {
+    pub(super) fn new(next: Index, now: Time) -> Self {
         Self {
             matched: Index(0),
             next,
@@ -79,7 +85,9 @@ impl Progress {
             in_flight_bytes: 0,
             probe_bytes: 0,
             slow_start: Some(SlowStart::INITIAL),
+            sent_before_silence: Unhashed(Index(0)),
             suspected_loss: None,
+            advance: Unhashed::default(),
         }
     }
 
@@ -108,6 +116,14 @@ impl Progress {
         match &self.mode {
             Mode::Installing(install) => install.window_bytes(),
             _ => self.in_flight_bytes,
+        }
+    }
+
+    /// The size of the message that the peer should acknowledge next.
+    pub(super) fn oldest_message_bytes(&self) -> usize {
+        match &self.mode {
+            Mode::Installing(install) => install.part_bytes,
+            _ => self.in_flight.front().map_or(0, |it| it.bytes),
         }
     }
 
@@ -182,6 +198,14 @@ impl Progress {
                 Mode::Installing(_) => false,
             };
         if current {
+            // A gap between regular responses is a lost or overtaken message. It says nothing
+            // about the speed of the link.
+            if shared < mem::take(&mut self.sent_before_silence.0) {
+                self.slow_start = Some(SlowStart::INITIAL);
+            } else if self.mode == Mode::Streaming && self.in_flight_bytes <= SMALL_BYTES {
+                // Small appends have not shown that the link carries a backlog on time.
+                self.slow_start.get_or_insert(SlowStart::INITIAL);
+            }
             self.mode = Mode::Probing { waiting: false };
             self.clear_in_flight();
             // A delayed response must not move `next` below the match index.
@@ -194,12 +218,17 @@ impl Progress {
         if matches!(self.mode, Mode::Installing(install) if install.position == position) {
             return;
         }
+
+        // A peer that still owes an acknowledgement gets no more time from a new transfer.
+        if self.unacknowledged_bytes() == 0 {
+            self.advance.0.at = Some(now);
+        }
         self.clear_in_flight();
+        self.slow_start = Some(SlowStart::INITIAL);
         self.mode = Mode::Installing(Install::new(position, now));
     }
 
     fn clear_in_flight(&mut self) {
-        self.slow_start = Some(SlowStart::INITIAL);
         self.in_flight.clear();
         self.in_flight_bytes = 0;
         self.probe_bytes = 0;

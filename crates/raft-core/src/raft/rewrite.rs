@@ -16,6 +16,7 @@ use alloc::boxed::Box;
 use transport::{Context, Token};
 
 use super::durability::Marks;
+use super::leader::Leadership;
 use super::{Raft, RoleState};
 use crate::parts::Checkpoint;
 use crate::{Batch, Command, Index, Record};
@@ -67,21 +68,31 @@ impl<T: Command> Raft<T> {
     /// commit proves nothing, because their rewrites may have begun later than this leader's.
     #[cold]
     pub(super) fn confirm_followers_write(&mut self, cx: &mut Context<'_, Self>) -> bool {
-        let RoleState::Leader(leadership) = &mut self.role else {
-            return false;
-        };
-        if let Some(index) = leadership.write_check {
+        if let RoleState::Leader(Leadership { write_check: Some(index), .. }) = self.role {
             return index <= self.commit;
         }
 
-        // The target of a transfer must keep the whole log.
-        if leadership.transfer.is_none() {
-            let index = self.log.last().index.next();
-            leadership.write_check = Some(index);
-            self.append_durably(Batch::blank(self.term, index), cx);
-            self.replicate(cx);
+        let index = self.append_no_op(cx);
+        if let RoleState::Leader(leadership) = &mut self.role {
+            leadership.write_check = index;
         }
         false
+    }
+
+    /// Replicates a no-op entry, whose acknowledgements show which followers can write. Returns its
+    /// index, or `None` if this node cannot append now.
+    #[doc(hidden)]
+    #[cold]
+    pub fn append_no_op(&mut self, cx: &mut Context<'_, Self>) -> Option<Index> {
+        // The target of a transfer must keep the whole log.
+        if !matches!(self.role, RoleState::Leader(Leadership { transfer: None, .. })) {
+            return None;
+        }
+
+        let index = self.log.last().index.next();
+        self.append_durably(Batch::blank(self.term, index), cx);
+        self.replicate(cx);
+        Some(index)
     }
 
     /// Persists the entries from `first` on, and returns the token at which they begin.

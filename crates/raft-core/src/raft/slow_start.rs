@@ -4,30 +4,36 @@
 //!
 //! | event | window |
 //! |---|---|
-//! | a transfer of missing entries or of a snapshot begins | one message |
+//! | a term or a snapshot transfer begins, or entries were lost during a long silence | one message |
+//! | a current peer loses entries while only small ones are in flight | likewise |
 //! | a large message is acknowledged, and responses are regular | grows by one, so it doubles per round trip |
-//! | a response ends a long silence | is halved |
+//! | a response ends a long silence | is halved; it is at least two if clients wrote half a message since the last such response |
 //!
 //! Heartbeats are pipelined and do not wait for the disk. So a slow link causes such a silence, but
 //! neither a long round trip nor a slow fsync does. The limits of `Config` apply in addition.
+//!
+//! With a window of one, the link is idle for a round trip after each message, so heavy writes could
+//! outrun the peer. Light writes cannot, and would only wait behind a second message.
 
 use transport::Time;
 
 use super::{Raft, RoleState};
-use crate::Command;
+use crate::{Command, Index};
 
 /// Any number of messages may be in flight, up to this total size.
-const SMALL_BYTES: usize = 64 << 10;
+pub(super) const SMALL_BYTES: usize = 64 << 10;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct SlowStart {
     window: usize,
     /// There was a long silence since the latest acknowledgement.
     is_late: bool,
+    /// The end of the leader's log at the latest long silence.
+    log_end: Option<Index>,
 }
 
 impl SlowStart {
-    pub(super) const INITIAL: Self = Self { window: 1, is_late: false };
+    pub(super) const INITIAL: Self = Self { window: 1, is_late: false, log_end: None };
 
     /// Whether another message may follow `messages` unacknowledged ones with `bytes` in total.
     pub(super) const fn allows(self, messages: usize, bytes: usize) -> bool {
@@ -59,21 +65,35 @@ impl SlowStart {
 }
 
 impl<T: Command> Raft<T> {
-    /// Handles a response of a lagging peer, which has been silent for `silence_ns`.
+    /// A longer gap between the responses of a peer is a *long silence*.
+    #[inline]
+    pub(super) fn regular_silence_ns_max(&self) -> u64 {
+        let heartbeats_ns = self.config.heartbeat_interval_ns.saturating_mul(2);
+        heartbeats_ns.max(self.config.election_timeout_ns / 3)
+    }
+
+    /// Handles a response that ends a long silence of `silence_ns`.
     #[cold]
     pub(super) fn pace_transfer(&mut self, slot: usize, silence_ns: u64, now: Time) {
-        let regular_ns = self.config.heartbeat_interval_ns.saturating_mul(2);
-        if silence_ns <= regular_ns.max(self.config.election_timeout_ns / 3) {
-            return;
-        }
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
 
         let progress = &mut leadership.peers[slot];
         let bytes = progress.unacknowledged_bytes();
-        if progress.slow_start.as_mut().is_some_and(|it| it.on_silence(bytes)) {
-            self.expect_congestion(silence_ns, now);
+        let message_bytes = progress.oldest_message_bytes();
+        let Some(slow_start) = &mut progress.slow_start else {
+            return;
+        };
+        if !slow_start.on_silence(bytes) {
+            return;
         }
+
+        let last = self.log.last().index;
+        let since = slow_start.log_end.replace(last).unwrap_or(last);
+        if self.log.weight_after(since, last) >= message_bytes / 2 {
+            slow_start.window = slow_start.window.max(2);
+        }
+        self.expect_congestion(silence_ns, now);
     }
 }

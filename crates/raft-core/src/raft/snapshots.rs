@@ -40,12 +40,15 @@ use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
 
+/// How many small chunks may count as one in the window of an outrun peer: see `retention`.
+const GROUP_CHUNKS_MAX: usize = 16;
+
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Snapshots<T> {
     pub(super) newest: Option<Arc<Snapshot<T>>>,
     /// The snapshot being sent to peers. A newer one does not replace it during a transfer, or a
     /// slow peer might never receive a complete snapshot.
-    sending: Option<Arc<Snapshot<T>>>,
+    pub(super) sending: Option<Arc<Snapshot<T>>>,
     taking: Option<PartialSnapshot<T>>,
     /// The highest index of a local snapshot that was left incomplete.
     abandoned: Index,
@@ -337,19 +340,14 @@ impl<T: Command> Raft<T> {
     }
 
     /// Compacts the log up to the durable snapshot at `to`. It retains trailing entries for lagging
-    /// followers, and all entries after an older snapshot that is still being sent.
+    /// followers: see `retention`.
     #[cold]
     fn compact(&mut self, to: Index, cx: &mut Context<'_, Self>) {
-        // A peer that installs a snapshot continues with the entries after it. If those were gone
-        // by then, it would need another snapshot, and might never catch up.
         let mut keep = self.log.retention_start(to, self.config.kept_bytes_max);
         if self.config.has_external_snapshots() {
             keep = keep.min(self.compaction_limit(to, cx));
-        } else if !self.is_sending(cx.now()) {
-            // Release the snapshot, which may be as large as the whole state.
-            self.snapshots.sending = None;
-        } else if let Some(sending) = &self.snapshots.sending {
-            keep = keep.min(sending.position.index);
+        } else {
+            keep = self.retain_for_followers(keep, cx);
         }
 
         debug_assert!(keep <= to, "no gap follows the snapshot");
@@ -402,12 +400,22 @@ impl<T: Command> Raft<T> {
 
         let end = snapshot.commands.last().index;
         let sent_before = install.previous();
+        let group_chunks = if progress.advance.0.was_outrun { GROUP_CHUNKS_MAX } else { 1 };
         while install.may_send(end, progress.slow_start) {
-            let previous = install.previous();
-            let Outgoing { message, last, weight_bytes } =
-                next_part(snapshot, previous, &self.config, &self.sizer, self.term, round);
-            install.sent(last, weight_bytes);
-            cx.send_early(peer, message);
+            let mut sent = install.previous();
+            let mut bytes = 0_usize;
+            for _ in 0..group_chunks {
+                let Outgoing { message, last, weight_bytes } =
+                    next_part(snapshot, sent, &self.config, &self.sizer, self.term, round);
+                cx.send_early(peer, message);
+                sent = last;
+                bytes = bytes.saturating_add(weight_bytes);
+                if sent >= end || bytes.saturating_add(weight_bytes) > self.config.append_bytes_max
+                {
+                    break;
+                }
+            }
+            install.sent(sent, bytes);
         }
         if install.previous() > sent_before {
             self.heartbeat_after_chunk(cx.now());
@@ -461,14 +469,17 @@ impl<T: Command> Raft<T> {
         } else if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = leadership.peers.get_mut(slot)
             && let Mode::Installing(install) = &mut progress.mode
-            && install.position == position
         {
-            let has_advanced = held > install.held;
-            install.on_response(round, held, cx.now());
-            if has_advanced {
-                progress.widen_window();
+            // Unlike the response to a heartbeat, this one has waited for the peer's disk.
+            progress.advance.0.at = Some(cx.now());
+            if install.position == position {
+                let has_advanced = held > install.held;
+                install.on_response(round, held, cx.now());
+                if has_advanced {
+                    progress.widen_window();
+                }
+                self.send_snapshot(slot, cx);
             }
-            self.send_snapshot(slot, cx);
         }
 
         // The response echoes a round, so it may have confirmed a read.
@@ -601,6 +612,10 @@ impl<T: Command> Raft<T> {
     /// Replaces the log and the state machine with the snapshot.
     fn install(&mut self, draft: PartialSnapshot<T>, cx: &mut Context<'_, Self>) {
         let position = draft.snapshot.position;
+        if self.log.term_at(position.index).is_some_and(|term| term != position.term) {
+            self.warn_if_applied(position.index, cx);
+        }
+
         self.log = Log::after(position);
         // This precedes the checkpoint, which must not retain entries of the old log.
         self.durability.on_log_reset(self.commit);

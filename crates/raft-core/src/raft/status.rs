@@ -1,6 +1,7 @@
 //! Construction of the [`Status`] of a node.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
@@ -47,6 +48,8 @@ impl<T> Raft<T> {
             snapshot: self.snapshot().map(crate::compaction::Snapshot::position),
             unwritten_bytes: self.durability.unwritten_bytes(),
             peers,
+            last_step_down: self.diagnostics.0.last_step_down,
+            election_timeout: Duration::from_nanos(self.leader_timeout_ns()),
         }
     }
 

@@ -26,7 +26,7 @@ pub(super) struct Transfer {
     successor: NodeId,
     pub(super) due: Time,
     /// Whether `TimeoutNow` has been sent.
-    is_sent: bool,
+    pub(super) is_sent: bool,
 }
 
 impl Transfer {

@@ -3,6 +3,7 @@
 mod allocations;
 mod clocks;
 mod common;
+mod diagnostics;
 mod external;
 mod forced_recovery;
 mod frames;
@@ -24,6 +25,7 @@ mod serde;
 mod slow_catch_up;
 mod slow_links;
 mod snapshots;
+mod steady_writes;
 mod storage_mistakes;
 mod stored;
 mod timeouts;

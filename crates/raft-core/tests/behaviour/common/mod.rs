@@ -6,6 +6,7 @@ pub(crate) mod clients;
 pub(crate) mod database;
 pub(crate) mod messages;
 pub(crate) mod monitor;
+pub(crate) mod watched;
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;

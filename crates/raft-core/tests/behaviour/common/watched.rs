@@ -1,0 +1,60 @@
+//! A Raft node that keeps its warnings, with commands that only declare their size.
+
+use raft_core::{Command, Config, Event, Message, Raft, Record, RecoverError, Request};
+use transport::environment::Seeded;
+use transport::{Context, Effects, Input, Process, Recover, Stored, Time};
+
+pub(crate) const ROW_BYTES: usize = 100_000;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Row;
+
+impl Command for Row {
+    fn weight_bytes(&self) -> usize {
+        ROW_BYTES
+    }
+}
+
+pub(crate) struct Watched {
+    pub(crate) raft: Raft<Row>,
+    pub(crate) warnings: Vec<&'static str>,
+}
+
+impl Process for Watched {
+    type Message = Message<Row>;
+    type Request = Request<Row>;
+    type Event = Event<Row>;
+    type Record = Record<Row>;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        let input = match input {
+            Input::Start => Input::Start,
+            Input::Wake => Input::Wake,
+            Input::Durable(token) => Input::Durable(token),
+            Input::Request(request) => Input::Request(request),
+            Input::Message { from, message } => Input::Message { from, message },
+        };
+
+        let mut warnings = Vec::new();
+        let mut choices = Seeded::new(cx.choose(u64::MAX));
+        let mut effects = Effects::resume(cx.last_token());
+        let inner = Context::new(cx.now(), cx.wall(), &mut choices, &mut effects);
+        self.raft.step(input, &mut inner.with_warnings(&mut warnings));
+
+        self.warnings.extend(warnings.iter().map(|warning| warning.kind));
+        effects.drain().for_each(|effect| cx.forward(effect));
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.raft.deadline()
+    }
+}
+
+impl Recover for Watched {
+    type Config = Config;
+    type Error = RecoverError;
+
+    fn recover(config: &Config, records: Vec<Stored<Record<Row>>>) -> Result<Self, RecoverError> {
+        Ok(Self { raft: Raft::recover(config, records)?, warnings: Vec::new() })
+    }
+}

@@ -1,0 +1,156 @@
+//! A lagging follower under steady writes: what the leader retains and sends, and when it warns.
+
+use std::time::Duration;
+
+use raft_core::status::PeerState;
+use raft_core::{Config, Index, Message, Raft, Request};
+use testkit::links::{Links, Shape, Sharing};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId};
+
+use crate::common::watched::{ROW_BYTES, Row, Watched};
+
+const IDS: [NodeId; 3] = [LEADER, NodeId(2), REMOTE];
+const LEADER: NodeId = NodeId(1);
+const REMOTE: NodeId = NodeId(3);
+const ID: RequestId = RequestId(1);
+const SHAPE: Shape =
+    Shape { latency: Duration::from_millis(20), ..Shape::new(Sharing::Separate, 100) };
+const STATE_ROWS: u64 = 400;
+const KEPT_ROWS: u64 = 30;
+
+type Net = Links<Watched>;
+
+fn rows(message: &Message<Row>) -> usize {
+    match message {
+        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
+            entries.weight_bytes() / ROW_BYTES
+        }
+        _ => 0,
+    }
+}
+
+/// The leader commits alone, so that writes may exceed the rate of the links.
+fn start() -> Net {
+    let config = |id| {
+        let config = if id == LEADER { Config::new(id, [id]) } else { Config::joining(id) };
+        config.unwrap().allow_membership_changes().kept_bytes_max(KEPT_ROWS as usize * ROW_BYTES)
+    };
+    let mut cluster = Cluster::<Watched>::new([LEADER, REMOTE], config).start().unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+
+    let members = raft_core::Members::majority([LEADER]).unwrap().with_learners([REMOTE]).unwrap();
+    cluster.request(LEADER, Request::Change { id: ID, members: members.into() }).unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    Links::new(cluster, SHAPE, |message| 50 + rows(message) * ROW_BYTES)
+}
+
+fn raft(net: &Net, id: NodeId) -> &Raft<Row> {
+    &net.running(id).unwrap().raft
+}
+
+/// Writes at a percentage of the link's rate, with a snapshot after each `STATE_ROWS`. Returns the
+/// most entries that a compaction has retained.
+fn write(net: &mut Net, count: u64, load_percent: u32) -> u64 {
+    let mut retained_max = 0;
+    for _ in 0..count {
+        net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
+        net.run_for(SHAPE.time_for(ROW_BYTES) * 100 / load_percent);
+        net.sync(LEADER).unwrap();
+
+        let index = raft(net, LEADER).applied();
+        if index.0.is_multiple_of(STATE_ROWS) {
+            let commands = vec![Row; STATE_ROWS as usize];
+            net.request(LEADER, Request::Snapshot { id: ID, index, commands, is_last: true })
+                .unwrap();
+            net.sync(LEADER).unwrap();
+
+            let status = raft(net, LEADER).status();
+            let retained = index.0 - status.first.previous().0;
+            let is_installing = matches!(status.peers[0].state, PeerState::Installing { .. });
+            assert!(is_installing || retained <= STATE_ROWS + KEPT_ROWS, "{retained} entries");
+            retained_max = retained_max.max(retained);
+        }
+    }
+    retained_max
+}
+
+fn after_outage(count: u64) -> Net {
+    let mut net = start();
+    net.stop(REMOTE);
+    assert!(write(&mut net, count, 80) <= KEPT_ROWS);
+    net.restart(REMOTE).unwrap();
+    net
+}
+
+// dgraph-io/dgraph#9793.
+#[test]
+fn follower_catches_up_without_warning() {
+    for outage in [STATE_ROWS + 10, 2 * STATE_ROWS - 20] {
+        let mut net = after_outage(outage);
+        write(&mut net, 7 * STATE_ROWS, 80);
+        let lag = raft(&net, LEADER).applied().0 - raft(&net, REMOTE).applied().0;
+        assert!(lag < 10, "{lag} entries behind");
+        assert_eq!(net.running(LEADER).unwrap().warnings, [""; 0]);
+    }
+}
+
+#[test]
+fn slow_follower_causes_warning_and_bounded_log() {
+    for mut net in [start(), after_outage(STATE_ROWS + 10)] {
+        write(&mut net, 10 * STATE_ROWS, 150);
+        assert_eq!(net.running(LEADER).unwrap().warnings, ["follower-outrun"]);
+    }
+}
+
+/// The follower responds to heartbeats and stores nothing, as with a full disk.
+#[test]
+fn stalled_follower_retains_no_entries() {
+    // It stalls during its snapshot, or during its backlog.
+    for count in [STATE_ROWS / 2, STATE_ROWS + 10] {
+        let mut net = after_outage(STATE_ROWS + 10);
+        write(&mut net, count, 80);
+        net.sync_at_once(false);
+        net.run_for(Duration::from_secs(30));
+
+        assert!(write(&mut net, 4 * STATE_ROWS, 80) <= KEPT_ROWS);
+    }
+}
+
+#[test]
+fn status_shows_extended_election_timeout() {
+    let mut net = after_outage(STATE_ROWS + 10);
+    net.set_rate(5);
+    net.run_for(Duration::from_secs(10));
+    assert!(raft(&net, REMOTE).status().election_timeout > Duration::from_secs(2));
+}
+
+#[test]
+fn only_silence_restarts_slow_start() {
+    for (silence_ms, resent) in [(0, 50), (100, 10)] {
+        let config = |id| Config::new(id, IDS).unwrap();
+        let mut cluster = Cluster::<Watched>::new(IDS, config).start().unwrap();
+        cluster.wake(LEADER).unwrap();
+        cluster.settle().unwrap();
+
+        cluster.wake(LEADER).unwrap();
+        let heartbeat = cluster.take(LEADER, REMOTE).remove(0);
+        let message = cluster.inject(REMOTE, LEADER, heartbeat).unwrap().remove(0);
+
+        cluster.partition(&[REMOTE]);
+        (0..50).for_each(|_| {
+            cluster.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap()
+        });
+        cluster.run(Duration::from_millis(silence_ms)).unwrap();
+        cluster.heal();
+        assert_eq!(cluster.running(LEADER).unwrap().raft.commit_index(), Index(51));
+
+        // A delayed response ends the silence, and the next heartbeat reveals the gap.
+        cluster.inject(LEADER, REMOTE, message).unwrap();
+        cluster.wake(LEADER).unwrap();
+        while cluster.wire.iter().all(|envelope| rows(&envelope.message) == 0) {
+            cluster.deliver(0).unwrap();
+        }
+        assert_eq!(cluster.take(LEADER, REMOTE).iter().map(rows).sum::<usize>(), resent);
+    }
+}
