@@ -170,13 +170,18 @@ impl Probes {
         message.copied_at = now;
     }
 
-    const fn is_fast_and_lossy(&self) -> bool {
+    pub(super) const fn is_fast_and_lossy(&self) -> bool {
         self.redundant_timeouts > 0
     }
 
     /// Whether at least half of the probes of the previous round were answered.
     pub(super) const fn is_link_healthy(&self) -> bool {
         self.previous_round.replies >= self.previous_round.probes.div_ceil(2)
+    }
+
+    /// Whether a message has no copy yet, and a probe that was sent after it has its reply.
+    pub(super) const fn has_overtaken(&self, message: Transmissions) -> bool {
+        message.copies == 0 && self.answered > message.probes_before_last
     }
 
     /// Whether a message has either arrived or been lost.

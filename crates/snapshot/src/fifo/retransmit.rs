@@ -7,12 +7,15 @@
 //!
 //! | event | condition | action |
 //! |---|---|---|
-//! | a round ends | the oldest message is [small](is_small) | retransmit it |
+//! | a round ends | the oldest message is [small](is_small) | retransmit it; in the first round after a recent loss, also the small ones directly behind it |
 //! | a round ends | | probe with a `Hello` for incarnation 0, to which a live peer replies; for a lone small message, only from round [`PROBED_FROM`] |
-//! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round |
+//! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round; on a link without a queue, also the others from before the probe |
 //! | an acknowledgement | it stops short of a message sent before that loss | retransmit that too |
 //! | round [`STALLED_AFTER`] ends | a message is waiting | notify the client once |
 //! | a reply | the oldest message is lost after [`REJECTIONS_MAX`] rejections | drop it, and start a new session |
+//!
+//! The peer may have buffered the messages behind the oldest, so their copies may be needless. One
+//! event sends at most [`REPAIR_BYTES_MAX`] of them, and none of unknown size.
 //!
 //! The probes also repeat the handshake. A peer that is down soon costs at most two small frames
 //! per 16 × `repeat_ns`, regardless of the queue length.
@@ -26,8 +29,8 @@ use core::mem;
 use transport::{Context, Process, Time, Token};
 
 use super::loss::Verdict;
-use super::session::Outgoing;
-use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, increment, send_frame};
+use super::session::{Outgoing, Session};
+use super::{FRAME_BYTES, Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, increment, send_frame};
 
 /// The number of rounds before the backoff starts.
 const ROUNDS_BEFORE_BACKOFF: u32 = 2;
@@ -43,6 +46,8 @@ const STALLED_AFTER: u32 = 8;
 const REJECTIONS_MAX: u32 = 24;
 /// Up to this size, a copy costs little more than a probe and its reply with their headers.
 const SMALL_BYTES_MAX: usize = 256;
+/// The budget for the copies that accompany that of the oldest message, including their headers.
+const REPAIR_BYTES_MAX: usize = 32 << 10;
 /// The maximum number of probes that replies trigger per `repeat_ns`.
 const EXTRA_PROBES_MAX: u32 = 4;
 
@@ -90,11 +95,26 @@ impl Backoff {
     }
 }
 
-/// Whether a message is known to be cheap to repeat. The inline size, which is the default weight,
-/// says nothing about a type that may own heap data.
+/// Whether the size of a message is known. The inline size, which is the default weight, says
+/// nothing about a type that may own heap data.
+const fn is_weighed<M>(outgoing: &Outgoing<M>) -> bool {
+    !mem::needs_drop::<M>() || outgoing.bytes != size_of::<M>()
+}
+
+/// Whether a message is known to be cheap to repeat.
 const fn is_small<M>(outgoing: &Outgoing<M>) -> bool {
-    let is_unweighed = mem::needs_drop::<M>() && outgoing.bytes == size_of::<M>();
-    outgoing.bytes <= SMALL_BYTES_MAX && !is_unweighed
+    outgoing.bytes <= SMALL_BYTES_MAX && is_weighed(outgoing)
+}
+
+/// The number of messages to retransmit: the oldest, and its successors while they `qualify` and fit
+/// into the budget.
+fn repair_len<M: Clone>(session: &Session<M>, qualify: impl Fn(&Outgoing<M>) -> bool) -> usize {
+    let mut bytes = 0_usize;
+    let successors = session.in_flight().skip(1).take_while(|it| {
+        bytes = bytes.saturating_add(it.bytes).saturating_add(FRAME_BYTES);
+        bytes <= REPAIR_BYTES_MAX && is_weighed(it) && qualify(it)
+    });
+    1 + successors.count()
 }
 
 impl<P, W> Fifo<P, W>
@@ -130,7 +150,13 @@ where
         let copy_suffices = repeats && session.in_flight().len() == 1 && rounds < PROBED_FROM;
         let probes = !session.is_established || oldest.is_some() && !copy_suffices;
         if repeats {
-            self.send_again(index, 0, cx);
+            // Without a recent loss, the others may merely be queued, and their copies would cause
+            // the next timeout. After the first round, the peer is probably down.
+            let is_loss_likely = rounds == 1 && session.probes.is_fast_and_lossy();
+            let durable = self.incarnation.durable;
+            let count =
+                repair_len(session, |it| is_loss_likely && is_small(it) && it.after <= durable);
+            (0..count).for_each(|position| self.send_again(index, position, cx));
         }
         if probes {
             for _ in 0..self.sessions[index].probes.on_timeout() {
@@ -143,8 +169,14 @@ where
     pub(super) fn on_reply(&mut self, index: usize, cx: &mut Context<'_, Self>) {
         let session = &mut self.sessions[index];
         session.probes.on_reply(cx.now(), self.repeat_ns);
-        let oldest = session.oldest_sent(self.incarnation.durable).map(|it| it.transmissions);
-        let Some(oldest) = oldest.filter(|_| session.backoff.is_overdue) else {
+
+        // The copies of small messages are acknowledged before this reply, which resets the backoff.
+        let is_due = |it: &&Outgoing<_>| {
+            session.backoff.is_overdue
+                || is_small(it) && session.probes.has_overtaken(it.transmissions)
+        };
+        let oldest = session.oldest_sent(self.incarnation.durable).filter(is_due);
+        let Some(oldest) = oldest.map(|it| it.transmissions) else {
             return;
         };
 
@@ -162,8 +194,16 @@ where
                 let wait_ns = session.backoff.wait_ns(self.repeat_ns);
                 session.retransmit_at = Some(cx.now().plus_nanos(wait_ns));
 
-                session.record_copy(0, cx.now());
-                self.send_again(index, 0, cx);
+                let probes = session.probes;
+                let count = repair_len(session, |it| {
+                    probes.is_fast_and_lossy()
+                        && it.transmissions.copies == 0
+                        && probes.has_left_network(it.transmissions)
+                });
+                for position in 0..count {
+                    self.sessions[index].record_copy(position, cx.now());
+                    self.send_again(index, position, cx);
+                }
             }
             Verdict::ProbeAgain if session.backoff.extra_probes > 0 => {
                 session.backoff.extra_probes -= 1;

@@ -19,6 +19,7 @@ mod oversized;
 mod restored;
 mod sim;
 mod slow_links;
+mod small_messages;
 mod stored;
 mod traced;
 mod verifier;
