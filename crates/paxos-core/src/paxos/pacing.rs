@@ -13,7 +13,7 @@
 //! | the receipt of an offer | sends the decision |
 //! | a ballot is due, and every write quorum has a peer without a receipt | probes instead |
 //! | a ballot is due soon after a slow transfer | polls instead: another proposer needs as long |
-//! | a quick transfer | ends that hold: the link had only stalled |
+//! | a quick transfer | causes no hold, and ends an earlier one: the link had only stalled |
 //!
 //! # Invariants
 //!
@@ -21,6 +21,9 @@
 //!   receipt never claims that an acceptor is empty.
 //! - A receipt releases at most one copy.
 //! - Small values cause no probe and no delay.
+//! - A wait counts as a transfer only as far as the size of the value explains it on the slowest
+//!   supported link. The rest is a round trip, an fsync or a pause. The exception is a duel in which a
+//!   wait exceeds the longest backoff: behind the values of other instances, it would never end.
 //!
 //! A node of release 0.1.3 or earlier responds to a probe as to any `Question`, which serves as a
 //! receipt. While it rejoins, it responds to none: see [`NONCE_TAG`].
@@ -35,13 +38,15 @@ use crate::{Config, Message, Value};
 
 /// Up to this size, a copy costs little more than a probe and its receipt with their headers.
 const SMALL_BYTES_MAX: usize = 256;
+/// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
+const BYTE_NS_MAX: u64 = 16_000;
 /// The first bytes of the nonce of a rejoining node that responds to probes. Any other node gets a
 /// copy without a receipt when it has repeated its request 1, 2, 4, … times.
 const NONCE_TAG: [u8; 2] = *b"pr";
 /// Where that series starts for a tagged nonce, which an earlier release can draw by chance.
 const REJOINS_BEFORE_COPY: u32 = 64;
-/// The longest delay of a ballot, in maximum retransmission timeouts. An outage can look like a
-/// slow transfer of any length.
+/// The longest delay of a ballot, in maximum retransmission timeouts. An outage can look like the
+/// slow transfer of a large value.
 const HOLD_TIMEOUTS_MAX: u64 = 256;
 /// The same for the first ballot, because a crashed proposer is as silent as one behind a queue. It
 /// doubles with each ballot that it starts early.
@@ -67,6 +72,8 @@ struct Link {
     serial: u16,
     /// When the last copy was sent, until its receipt arrives.
     busy_since: Option<Time>,
+    /// The size of the value in the last proposal sent.
+    proposal_bytes: usize,
     /// Whether a message was withheld since the last copy.
     has_withheld: bool,
     repeated_rejoins: u32,
@@ -140,12 +147,15 @@ pub(super) fn tag_nonce(random: u64) -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-fn has_large_proposal<V: Value>(message: &Message<V>) -> bool {
+/// The size of the message's proposal, if it has a large one.
+fn large_proposal_bytes<V: Value>(message: &Message<V>) -> Option<usize> {
     match message {
         Message::Accept(proposal)
         | Message::Promise { accepted: Some(proposal), .. }
-        | Message::State { accepted: Some(proposal), .. } => is_large(&proposal.value),
-        _ => false,
+        | Message::State { accepted: Some(proposal), .. } => {
+            Some(proposal.value.weight_bytes()).filter(|&bytes| bytes > SMALL_BYTES_MAX)
+        }
+        _ => None,
     }
 }
 
@@ -163,9 +173,9 @@ impl Pacing {
         message: Message<V>,
         cx: &mut Context<'_, Paxos<V>>,
     ) {
-        if !has_large_proposal(&message) {
+        let Some(bytes) = large_proposal_bytes(&message) else {
             return cx.send(to, message);
-        }
+        };
 
         let link = self.links.entry(to).or_default();
         if link.busy_since.is_some() {
@@ -174,6 +184,7 @@ impl Pacing {
         }
 
         link.on_copy(cx.now());
+        link.proposal_bytes = bytes;
         cx.send(to, message);
         cx.send(to, link.probe(Kind::Trailer));
     }
@@ -211,10 +222,10 @@ impl<V: Value> Paxos<V> {
         message: &Message<V>,
         cx: &mut Context<'_, Self>,
     ) -> bool {
-        if has_large_proposal(message)
+        if let Some(bytes) = large_proposal_bytes(message)
             && let Some(since) = self.pacing.expected_since.take()
         {
-            self.hold_after_transfer(since, cx);
+            self.hold_after_transfer(since, bytes, cx);
         }
 
         let (Message::Question { number } | Message::Answer { number, .. }) = *message else {
@@ -296,6 +307,7 @@ impl<V: Value> Paxos<V> {
         let Some(since) = link.busy_since.take() else {
             return;
         };
+        let bytes = link.proposal_bytes;
         if link.has_withheld
             && let Activity::Attempting(attempt) = &self.activity
             && let Some(proposal) = attempt.proposer.proposal()
@@ -304,15 +316,19 @@ impl<V: Value> Paxos<V> {
             self.pacing.send(from, Message::Accept(proposal.clone()), cx);
         }
         if probe.kind == Kind::Trailer {
-            self.hold_after_transfer(since, cx);
+            self.hold_after_transfer(since, bytes, cx);
         }
     }
 
     /// Leaves another proposer the time to send its proposal and its decision to every member, at
     /// the speed of the transfer that has just ended. The random part separates competitors.
-    fn hold_after_transfer(&mut self, since: Time, cx: &mut Context<'_, Self>) {
+    fn hold_after_transfer(&mut self, since: Time, bytes: usize, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        let transfer_ns = now.as_nanos().saturating_sub(since.as_nanos());
+        let waited_ns = now.as_nanos().saturating_sub(since.as_nanos());
+        let explained_ns = (bytes as u64).saturating_mul(BYTE_NS_MAX);
+        let is_queued = self.failures > 0 && waited_ns >= self.resend_wait_max_ns();
+        let transfer_ns = if is_queued { waited_ns } else { waited_ns.min(explained_ns) };
+
         let ballot_ns = transfer_ns.saturating_mul(2 * self.config.quorums().size() as u64);
         let half_max_ns = self.resend_wait_max_ns().saturating_mul(HOLD_TIMEOUTS_MAX / 2);
         let wait_ns = ballot_ns.min(half_max_ns);
@@ -320,6 +336,7 @@ impl<V: Value> Paxos<V> {
         let hold = &mut self.pacing.hold;
         if ballot_ns < self.config.resend_interval_ns {
             *hold = Hold::default();
+            return;
         }
         hold.from = now;
         hold.until = hold.until.max(now.plus_nanos(wait_ns).plus_nanos(cx.choose(wait_ns)));

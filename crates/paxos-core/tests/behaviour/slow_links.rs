@@ -265,3 +265,20 @@ fn rejoin_needs_no_receipt() {
         assert_decides_within(&mut net, millis);
     }
 }
+
+#[test]
+fn round_trip_is_not_taken_for_slow_transfer() {
+    let shape = Shape { latency: Duration::from_millis(20), ..FAST };
+    let cluster = Cluster::<Paxos<Vec<u8>>>::new(NODES, config).start().unwrap();
+    let mut net = Links::new(cluster, shape, |_| 50);
+    let propose = || Request::Propose { id: RequestId(1), value: vec![0; 300] };
+
+    net.request(PROPOSER, propose()).unwrap();
+    net.run_for(Duration::from_millis(61));
+    assert!(net.running(LAST).unwrap().acceptor().accepted().is_some());
+    net.stop(PROPOSER);
+
+    net.request(LAST, propose()).unwrap();
+    net.run_for(Duration::from_millis(81));
+    assert_eq!(net.running(LAST).unwrap().phase(), Phase::Decided);
+}
