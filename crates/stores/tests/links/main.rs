@@ -4,10 +4,13 @@
 //! source restarts a transfer that advances. Where a single copy exceeds a timeout, the protocol
 //! must recover once the load ends.
 //!
-//! Each module applies the rule on the networks of `testkit::links::Shape::matrix`. The binary
-//! belongs to `stores`, because the other protocols are in a lower layer. `cargo xtask integration`
-//! runs it, and so does `cargo test -p stores --profile long --test links`.
+//! Each protocol's module applies the rule on the networks of `testkit::links::Shape::matrix`, and
+//! `ordinary` bounds what that may cost on other networks.
+//!
+//! The binary belongs to `stores`, because the other protocols are in a lower layer.
+//! `cargo xtask integration` runs it, and so does `cargo test -p stores --profile long --test links`.
 
+mod ordinary;
 mod paxos;
 mod raft;
 mod snapshot;

@@ -1,6 +1,7 @@
 //! Raft: a node that lacks 30 MB gets them from a voter or a leader, and writes recover after load.
 
 mod node;
+mod steady_writes;
 
 use std::time::Duration;
 
