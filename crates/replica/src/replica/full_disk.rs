@@ -9,19 +9,22 @@
 //!
 //! - **Each voter is tried at most once per round.** If all disks are full, the leader stays.
 //! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a leader
-//!   that still serves reads, and elect none.
+//!   that still serves reads, and elect none. An idle voter's log may be blocked unnoticed, so if the
+//!   election needs a third node, the round begins with a no-op entry.
 //! - **A leader makes no offer while it rewrites its log.** The voters may be waiting for their own
 //!   rewrites, which it cannot see. If writes arrive and commit without it, Raft makes it step down.
 
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use raft_core::{Index, Term};
 use transport::{Context, NodeId, Process, Time, Token};
 
-use super::Replica;
 use super::timer::Timer;
+use super::{Replica, ReplicaProcess};
 use crate::Machine;
+use crate::message::Wire;
 
 /// An ignored offer delays proposals by an election timeout, so rounds are rare.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
@@ -42,8 +45,10 @@ pub(super) struct FullDisk {
 #[derive(Clone, Debug)]
 struct Round {
     term: Term,
-    /// The end of the log when the round began. A voter that cannot store it cannot vote either.
+    /// The end of the log when the round began, or its no-op entry. A voter that cannot store it
+    /// cannot vote either.
     last: Index,
+    has_no_op: bool,
     tried: Vec<NodeId>,
     ends_at: Time,
 }
@@ -57,10 +62,12 @@ impl<M: Machine, W> Replica<M, W> {
         let is_overdue = |(_, timer)| self.has_expired(timer, COMMIT_WAIT_MAX, cx);
         cx.is_disk_full() || self.full_disk.0.uncommitted.is_some_and(is_overdue)
     }
+}
 
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Begins the next handover, if this node leads with a full disk.
     #[inline]
-    pub(super) fn watch_disk_space<P: Process>(&mut self, cx: &Context<'_, P>) {
+    pub(super) fn watch_disk_space<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         self.watch_commits(cx);
         if !cx.is_disk_full() {
             self.full_disk.0.round = None;
@@ -72,7 +79,7 @@ impl<M: Machine, W> Replica<M, W> {
             && !self.is_handing_over()
             && cx.now() >= self.full_disk.0.paused_until
         {
-            self.make_next_offer(cx.last_token(), cx.now());
+            self.make_next_offer(cx);
         }
     }
 
@@ -86,25 +93,47 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// `written` is this node's newest record.
     #[cold]
-    fn make_next_offer(&mut self, written: Token, now: Time) {
+    fn make_next_offer<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let now = cx.now();
+        let written = cx.last_token();
         let term = self.raft.term();
         let current =
             self.full_disk.0.round.take().filter(|it| it.term == term && now < it.ends_at);
         let mut round = current.unwrap_or_else(|| Round {
             term,
             last: self.raft.log().last().index,
+            has_no_op: false,
             tried: Vec::new(),
             ends_at: now + ROUND_PAUSE,
         });
 
         if let Some(voter) = self.untried_voter(&round, written, now) {
-            round.tried.push(voter);
-            round.ends_at = now + self.raft.config().election_timeout_min() + ROUND_PAUSE;
-            self.offer_leadership(voter);
+            if round.has_no_op || !self.needs_third_vote(written) {
+                round.tried.push(voter);
+                round.ends_at = now + self.raft.config().election_timeout_min() + ROUND_PAUSE;
+                self.offer_leadership(voter);
+            } else if let Some(index) = self.append_no_op(cx) {
+                round.last = index;
+                round.has_no_op = true;
+            }
         }
         self.full_disk.0.round = Some(round);
+    }
+
+    /// Whether the votes of this node and its successor are too few. `written` is this node's newest
+    /// record.
+    fn needs_third_vote(&self, written: Token) -> bool {
+        let voter_count = self.raft.members().map_or(0, |it| it.voters().size());
+        voter_count > 3 || written > self.full_disk.0.durable
+    }
+
+    fn append_no_op<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) -> Option<Index> {
+        let mut effects = mem::take(&mut self.effects);
+        let mut index = None;
+        cx.nested_sharing(&mut effects, |cx| index = self.raft.append_no_op(cx));
+        self.execute_effects(effects, cx);
+        index
     }
 
     fn untried_voter(&self, round: &Round, written: Token, now: Time) -> Option<NodeId> {

@@ -99,6 +99,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         // frequent restarts would otherwise let the log grow without bound.
         if position.is_some() && applied > compacted {
             snapshots.request();
+        } else if applied > Index(0) {
+            snapshots.count_recovered(&raft);
         }
 
         let timeouts = Timeouts {

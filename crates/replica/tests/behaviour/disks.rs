@@ -349,7 +349,7 @@ fn slow_disk_stays_ready() {
 // The nodes notice the same clean-up at different times, and a write commits in between.
 #[test]
 fn leader_stays_while_a_majority_waits_to_rewrite() {
-    for (size, followers) in [(3, 1), (3, 2), (5, 2)] {
+    for (size, followers) in [(3, 1), (3, 2), (4, 1), (5, 2)] {
         let mut cluster = Cluster::start(size);
         let size = size as usize;
         let leader = cluster.leader();
@@ -392,4 +392,23 @@ fn rewriting_voter_ignores_offer_before_its_disk_is_full() {
 
     assert!(!cluster.offers.is_empty());
     assert!((0..3).all(|index| cluster.serves(index, READ)));
+}
+
+// The waiting voters have stored the whole log, so they look like any idle follower.
+#[test]
+fn full_leader_counts_no_vote_of_waiting_follower() {
+    for (size, followers) in [(2, 1), (3, 2), (4, 2), (5, 3), (7, 4)] {
+        let mut cluster = Cluster::start(size);
+        let size = size as usize;
+        let leader = cluster.leader();
+        let term = cluster.replica(leader).raft().term();
+
+        (1..=followers).for_each(|distance| cluster.block_rewrite((leader + distance) % size));
+        cluster.run(SECOND);
+        cluster.nodes[leader].driver.set_disk_full(true);
+        for second in 0..15 {
+            assert!(cluster.serves(second % size, READ), "{size} nodes, after {second} s");
+        }
+        assert_eq!(cluster.replica(leader).raft().term(), term);
+    }
 }

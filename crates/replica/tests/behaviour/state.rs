@@ -97,6 +97,25 @@ fn persistent_machine_does_not_reapply_commands() {
 }
 
 #[test]
+fn restarts_neither_prevent_nor_cause_snapshots() {
+    let config = |id, machine| {
+        Config::new(raft_core::Config::new(id, IDS).unwrap(), machine).snapshots(40, 1 << 20)
+    };
+    let mut cluster = filled(move |id| config(id, Queue::with_database()), 0);
+    for round in 1..=4 {
+        let machine = cluster.running(IDS[2]).unwrap().machine().clone();
+        cluster.crash(IDS[2], usize::MAX).unwrap();
+        cluster.configure(IDS[2], config(IDS[2], machine)).unwrap();
+        cluster.restart(IDS[2]).unwrap();
+
+        (0..15).for_each(|id| cluster.request(IDS[0], request(id, Op::Push(id))).unwrap());
+        cluster.run(Duration::from_secs(1)).unwrap();
+        let (taken, _) = cluster.running(IDS[2]).unwrap().snapshots();
+        assert_eq!(taken, u64::from(round == 3), "round {round}");
+    }
+}
+
+#[test]
 fn snapshot_replaces_follower_state() {
     let compacting = |id| {
         let raft = config(id).raft().clone().kept_bytes_max(0);
