@@ -190,6 +190,11 @@ impl Service {
     /// Whether a read waits until the log has expired the keys that are due. In a blocked log that
     /// may never happen, so only a read that names such a key waits.
     fn awaits_expiry(&self, calls: &Calls, time_ms: u64) -> bool {
+        // `POSITION` reads no key, and is not a command of the log.
+        if calls.first_name() == Some(b"POSITION") {
+            return false;
+        }
+
         let is_due = |argument| self.machine.key_expires_by(argument, time_ms);
         !self.is_log_blocked.get() || calls.iter().flatten().any(is_due)
     }

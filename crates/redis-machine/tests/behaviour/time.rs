@@ -238,3 +238,18 @@ fn log_uses_wall_clock_until_upgrade() {
     assert!(left > HOUR.as_millis() as i64 - 10_000, "{left} ms left");
     assert_eq!(node(&cluster, IDS[0]).machine().rules().0, Node::RULES);
 }
+
+// `SUBSCRIBE` and backups begin with this read, which the log cannot execute.
+#[test]
+fn position_is_read_while_key_is_due() {
+    let mut cluster = cluster([0; 3]);
+    execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "30"]);
+    cluster.advance(Duration::from_millis(20));
+
+    let applied = node(&cluster, IDS[0]).machine().applied();
+    let leader = node(&cluster, IDS[0]).raft().leader().unwrap();
+    let calls = Calls::new([&["POSITION"][..]]);
+    cluster.request(leader, Request { id: RequestId(8), calls, is_read: true }).unwrap();
+    cluster.run(Duration::from_millis(20)).unwrap();
+    assert!(number(&take_reply(&mut cluster, leader)) >= applied.0 as i64);
+}
