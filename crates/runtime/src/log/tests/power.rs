@@ -45,7 +45,13 @@ pub(super) fn crash_states(disk: &Disk) -> Vec<Disk> {
 fn check(disk: &Disk, acknowledged: u64) -> usize {
     let crash_states: Vec<Disk> = disk.take_history().iter().flat_map(crash_states).collect();
     for (index, crashed) in crash_states.iter().enumerate() {
+        // Recovery skips a damaged segment that is obsolete, but releases before 0.1.4 reject it.
         let names = crashed.segments();
+        for name in &names {
+            let header = SegmentHeader::decode(&crashed.read(name).unwrap()).ok();
+            assert_eq!(header.map(|it| it.sequence), segment_sequence(name), "{index}");
+        }
+
         let (_, records) =
             open(crashed).unwrap_or_else(|error| panic!("{index}: {error}, {names:?}"));
         let last = records.last().map_or(0, |record| record.0);
