@@ -7,6 +7,7 @@
 use transport::environment::Scripted;
 
 use super::*;
+use crate::log::segment_sequence;
 
 /// Every tenth record is a checkpoint, which keeps the three records before it.
 const CHECKPOINT_INTERVAL: u64 = 10;
