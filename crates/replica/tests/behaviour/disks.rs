@@ -318,6 +318,15 @@ fn sole_voter_with_full_disk_keeps_reading() {
 }
 
 #[test]
+fn sole_voter_with_hung_disk_keeps_reading() {
+    let mut cluster = Cluster::start(1);
+    cluster.nodes[0].latency = NEVER;
+    assert!(!cluster.serves(0, WRITE));
+    cluster.run(10 * SECOND);
+    assert!(cluster.serves(0, READ));
+}
+
+#[test]
 fn hung_disk_is_not_ready_until_it_responds() {
     let mut cluster = Cluster::start(3);
     let follower = (cluster.leader() + 1) % 3;
