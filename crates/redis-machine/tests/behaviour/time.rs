@@ -253,3 +253,12 @@ fn position_is_read_while_key_is_due() {
     cluster.run(Duration::from_millis(20)).unwrap();
     assert!(number(&take_reply(&mut cluster, leader)) >= applied.0 as i64);
 }
+
+#[test]
+fn ttl_falls_between_periodic_entries() {
+    let mut cluster = cluster([0; 3]);
+    execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "60000"]);
+    cluster.run(Duration::from_millis(500)).unwrap();
+    let left = number(&execute(&mut cluster, IDS[0], &["PTTL", "lock"]));
+    assert!((59_400..=59_500).contains(&left), "{left} ms");
+}
