@@ -80,7 +80,9 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           cache: minimum-rust
-      - run: cargo test --locked --workspace --all-features
+      # `--tests` omits the examples, two of which need Rust 1.90 for redb.
+      - run: cargo test --locked --workspace --all-features --tests
+      - run: cargo test --locked --workspace --all-features --doc
       - run: cargo clippy --locked --workspace --all-features
 
   # Advisories, licences and sources. The policy is in .cargo/deny.toml.

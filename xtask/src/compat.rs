@@ -21,7 +21,7 @@ use crate::TaskResult;
 use crate::ci::ReleaseBinaries;
 use crate::mirror::{self, Files, mirror};
 use crate::table::Table;
-use crate::workspace::Workspace;
+use crate::workspace::{EXAMPLES, Workspace, read};
 use amendments::{AMENDMENTS, apply_amendments};
 use earlier::{EarlierWorkspace, Member};
 use exceptions::{Exception, exceptions, reconcile};
@@ -184,8 +184,12 @@ fn files(workspace: &Workspace, earlier: &EarlierWorkspace) -> Result<Files, Str
             library.extend(README_MODULE.bytes());
         }
         if let Some(manifest) = files.get_mut(&format!("{dir}/Cargo.toml")) {
-            let more = member.missing_dependencies(current, &earlier.root);
-            manifest.extend(more.into_bytes());
+            if member.name == EXAMPLES {
+                // The package has no sources of its own, and its programs need their version of redb.
+                *manifest = read(&earlier.root.join(&dir).join("Cargo.toml"))?.into_bytes();
+            } else {
+                manifest.extend(member.missing_dependencies(current, &earlier.root).into_bytes());
+            }
         }
     }
     Ok(files)

@@ -12,6 +12,9 @@ use crate::{shell, sources};
 
 /// The package of the benchmarks.
 pub(crate) const BENCHES: &str = "benches";
+
+/// The package of the examples that have large dependencies.
+pub(crate) const EXAMPLES: &str = "service-examples";
 /// Enables all benchmarks, without the competing libraries.
 const SUITE: &str = "--features=benches/suite";
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::findings::Findings;
 use crate::shell;
-use crate::workspace::{Package, Workspace, read};
+use crate::workspace::{EXAMPLES, Package, Workspace, read};
 
 /// The package and the name of an example.
 type Example<'a> = (&'a str, &'a str);
@@ -18,8 +18,6 @@ type Example<'a> = (&'a str, &'a str);
 /// Examples that are only linted: a server, and a benchmark that simulates five hours.
 const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
 
-/// The package of the examples that have large dependencies.
-const EXAMPLES: &str = "service-examples";
 /// The tests of [`EXAMPLES`], which the ordinary test run omits.
 const TESTS: [&str; 3] = ["--test=ledger", "--example=store", "--example=raft_tokio"];
 

@@ -13,7 +13,7 @@ use super::cargo::{all_targets, skipped_tests, with, with_huge_pages};
 use super::{defaults, no_std, standalone};
 use crate::findings::Findings;
 use crate::shell;
-use crate::workspace::{BENCHES, Workspace, read, write};
+use crate::workspace::{BENCHES, EXAMPLES, Workspace, read, write};
 
 const WINDOWS: &str = "x86_64-pc-windows-msvc";
 const MACOS: &str = "aarch64-apple-darwin";
@@ -33,12 +33,29 @@ pub(super) fn minimum_rust(workspace: &Workspace) -> Findings {
             return Err(format!("{version} is not the `rust-version`: run .ci/toolchains"));
         }
 
-        for selection in all_targets(workspace) {
+        for selection in targets_without_redb(workspace) {
             deny_warnings(toolchain.check(&selection))?;
         }
         Ok(passed(toolchain.version))
     };
     run().into()
+}
+
+/// All targets but the two examples on redb, which needs a newer compiler.
+fn targets_without_redb(workspace: &Workspace) -> Vec<Vec<String>> {
+    let (examples, others): (Vec<_>, Vec<_>) =
+        workspace.selected().partition(|it| it.name == EXAMPLES);
+    let own_tests = skipped_tests(examples.iter().copied());
+    let mut selections = if others.is_empty() { Vec::new() } else { all_targets(workspace) };
+    if !examples.is_empty() {
+        for selection in &mut selections {
+            selection.retain(|argument| !own_tests.contains(argument));
+            selection.push(format!("--exclude={EXAMPLES}"));
+        }
+        selections
+            .push(with(own_tests, &["--package", EXAMPLES, "--no-default-features", "--examples"]));
+    }
+    selections
 }
 
 /// The CI step `portable`: one check of the libraries and programs, with the oldest compiler and for

@@ -2,34 +2,28 @@
 
 use raft_core::Record;
 use raft_core::transport::codec::{Bincode, Codec};
-use raft_core::transport::{NodeId, Stored, Token};
-use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
+use raft_core::transport::{Stored, Token};
+use redb::{
+    Database, Durability, ReadableDatabase, ReadableTable, TableDefinition, WriteTransaction,
+};
 
 use crate::Failure;
-use crate::machine::Add;
+use crate::machine::Command;
 
 /// redb sorts integer keys by value. In a store that sorts bytes, use big-endian keys.
 const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
 const CHECKPOINT: TableDefinition<'_, (), &[u8]> = TableDefinition::new("checkpoint");
-const OWNER: TableDefinition<'_, (), u32> = TableDefinition::new("owner");
 
 pub(crate) struct Write {
-    pub(crate) stored: Stored<Record<Add>>,
+    pub(crate) stored: Stored<Record<Command>>,
     /// For a checkpoint, the oldest record that is still needed.
     pub(crate) keep_from: Option<Token>,
 }
 
-/// Creates the tables if they are missing. Rejects another node's log, which has that node's vote.
-pub(crate) fn open(database: &Database, id: NodeId) -> Result<(), Failure> {
-    let transaction = database.begin_write()?;
+pub(crate) fn create(transaction: &WriteTransaction) -> Result<(), Failure> {
     transaction.open_table(RECORDS)?;
     transaction.open_table(CHECKPOINT)?;
-    let owner =
-        transaction.open_table(OWNER)?.insert((), id.0)?.map_or(id, |it| NodeId(it.value()));
-    if owner != id {
-        return Err(format!("the database belongs to {owner}, not to {id}").into());
-    }
-    Ok(transaction.commit()?)
+    Ok(())
 }
 
 /// Stores the records with one fsync. A checkpoint and its deletions become durable together.
@@ -54,7 +48,7 @@ pub(crate) fn append(database: &Database, writes: &[Write]) -> Result<(), Failur
 }
 
 /// Returns the checkpoint, and then the other records in the order of their tokens.
-pub(crate) fn load(database: &Database) -> Result<Vec<Stored<Record<Add>>>, Failure> {
+pub(crate) fn load(database: &Database) -> Result<Vec<Stored<Record<Command>>>, Failure> {
     let transaction = database.begin_read()?;
     let mut records = Vec::new();
     if let Some(bytes) = transaction.open_table(CHECKPOINT)?.get(())? {

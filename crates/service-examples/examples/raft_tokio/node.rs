@@ -12,40 +12,39 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::mem;
+use std::pin::pin;
 use std::time::Duration;
 
 use raft_core::transport::driver::{Busy, Driver, SystemClock};
 use raft_core::transport::{Effect, FinalEvent, Limits, RequestId, Stored, Token};
 use raft_core::{Config, Event, Outcome, Raft, Refusal, Request};
-use tokio::sync::mpsc;
+use redb::Database;
+use tokio::net::TcpListener;
 use tokio::task::{JoinSet, yield_now};
 
-use crate::Failure;
-use crate::client::{Call, CallError, Client, Reply};
+use crate::directory::Identity;
+use crate::inbound::{Responder, Server};
 use crate::log::{self, Write};
-use crate::machine::{self, Add};
-use crate::network::{MESSAGE_BYTES_MAX, Network};
+use crate::machine::{self, Command, FOUNDER};
+use crate::peers::Peers;
+use crate::protocol::{self, CallError, MESSAGE_BYTES_MAX, Value, check_key};
 use crate::storage::{Job, Report, Storage, Work};
+use crate::{Failure, membership};
 
 /// A batch is full at this many records and jobs. The effects of one iteration may exceed it.
 const WORK_MAX: usize = 4_096;
-const OPEN_CALLS_MAX: usize = 1_024;
 
 pub(crate) struct Node {
-    driver: Driver<Raft<Add>>,
+    identity: Identity,
+    driver: Driver<Raft<Command>>,
     clock: SystemClock,
-    network: Network,
+    peers: Peers,
     /// `None` while the storage is busy.
     storage: Option<Storage>,
     work: Work,
-    calls: mpsc::Receiver<Call>,
-    open_calls: HashMap<RequestId, OpenCall>,
+    /// At most one for each client connection.
+    open_calls: HashMap<RequestId, (protocol::Request, Responder)>,
     last_id: RequestId,
-}
-
-enum OpenCall {
-    Add(Reply<()>),
-    Get(String, Reply<u64>),
 }
 
 /// What passes between Raft and its log. The restart test feeds it to a model of the log.
@@ -58,34 +57,43 @@ pub(crate) enum Trace<'a> {
 impl Node {
     /// Reads the whole log, which blocks. Call it before the application starts to serve.
     pub(crate) fn recover(
+        identity: Identity,
         config: Config,
-        storage: Storage,
-        network: Network,
-    ) -> Result<(Self, Client), Failure> {
-        // Without this, Raft would deliver entries that the counters already include.
-        let config = config.last_applied(machine::applied(storage.database())?);
-        let seed = RandomState::new().hash_one(config.id());
-        let mut driver =
-            Driver::recover(config.id(), &config, log::load(storage.database())?, seed)?;
+        database: Database,
+        snapshot_entries: u64,
+    ) -> Result<Self, Failure> {
+        let records = log::load(&database)?;
+        let mut peers = Peers::new(identity);
+        records.iter().for_each(|stored| peers.learn_from(&stored.record));
+
+        // Without this, Raft would deliver entries that the state already includes.
+        let config = config.last_applied(machine::applied(&database)?);
+        let seed = RandomState::new().hash_one(identity.id);
+        let mut driver = Driver::recover(identity.id, &config, records, seed)?;
         driver.fit(Limits::new(MESSAGE_BYTES_MAX as usize))?;
 
-        let (client, calls) = Client::new();
-        let node = Self {
+        Ok(Self {
+            identity,
+            storage: Some(Storage::new(database, driver.process(), snapshot_entries)),
             driver,
             clock: SystemClock::new(),
-            network,
-            storage: Some(storage),
+            peers,
             work: Work::default(),
-            calls,
             open_calls: HashMap::new(),
             // Snapshot requests have the ID 0.
             last_id: RequestId(0),
-        };
-        Ok((node, client))
+        })
     }
 
-    /// Runs until every client is dropped, or the storage fails.
-    pub(crate) async fn run(mut self, mut trace: impl FnMut(Trace<'_>)) -> Result<(), Failure> {
+    /// Runs until `stop` completes, or the storage fails.
+    pub(crate) async fn run(
+        mut self,
+        listener: TcpListener,
+        stop: impl Future<Output = ()>,
+        mut trace: impl FnMut(Trace<'_>),
+    ) -> Result<(), Failure> {
+        let mut stop = pin!(stop);
+        let mut server = Server::start(self.identity, listener);
         let mut worker = JoinSet::new();
         loop {
             self.execute_effects()?;
@@ -113,13 +121,15 @@ impl Node {
                         self.request(request);
                     }
                 }
-                Some(envelope) = self.network.receive(), if has_room => {
-                    self.driver.receive(envelope.source, envelope.message, self.clock.now());
+                Some((peer, message)) = server.messages.recv(), if has_room => {
+                    // A new node must respond to its leader before it has that one's address in its log.
+                    self.peers.learn(peer.id, peer.address);
+                    self.driver.receive(peer.id, message, self.clock.now());
                 }
-                call = self.calls.recv(), if has_room && self.open_calls.len() < OPEN_CALLS_MAX => {
-                    let Some(call) = call else { break };
-                    self.on_call(call);
+                Some((call, responder)) = server.calls.recv(), if has_room => {
+                    self.on_call(call, responder);
                 }
+                () = &mut stop => break,
                 () = sleep(wait), if has_room => self.driver.wake(self.clock.now()),
             }
         }
@@ -128,18 +138,43 @@ impl Node {
         worker.join_all().await.into_iter().try_for_each(|result| result.map(drop))
     }
 
-    fn on_call(&mut self, call: Call) {
-        self.last_id.0 += 1;
-        let id = self.last_id;
-        let (request, open) = match call {
-            Call::Add(command, reply) => (Request::Propose { id, command }, OpenCall::Add(reply)),
-            Call::Get(key, reply) => (Request::Read { id }, OpenCall::Get(key, reply)),
-        };
-        self.open_calls.insert(id, open);
-        self.request(request);
+    fn on_call(&mut self, call: protocol::Request, responder: Responder) {
+        match self.translate(&call) {
+            Ok(request) => {
+                self.open_calls.insert(request.id(), (call, responder));
+                self.request(request);
+            }
+            Err(error) => _ = responder.send(Err(error)),
+        }
     }
 
-    fn request(&mut self, request: Request<Add>) {
+    fn translate(&mut self, call: &protocol::Request) -> Result<Request<Command>, CallError> {
+        let id = self.next_id();
+        let command = match *call {
+            protocol::Request::Get(_) | protocol::Request::Members => {
+                return Ok(Request::Read { id });
+            }
+            protocol::Request::Change(change) => {
+                let now = self.clock.now().monotonic;
+                let members = membership::plan(change, self.driver.process(), &self.peers, now)?;
+                return Ok(Request::Change { id, members: members.into() });
+            }
+            protocol::Request::Add(ref add) => {
+                check_key(&add.key).map(|()| Command::Add(add.clone()))?
+            }
+            protocol::Request::OpenSession => Command::OpenSession,
+            protocol::Request::NewNodeId => Command::NewNodeId,
+            protocol::Request::SetAddress(node, address) => Command::SetAddress(node, address),
+        };
+        Ok(Request::Propose { id, command })
+    }
+
+    const fn next_id(&mut self) -> RequestId {
+        self.last_id.0 += 1;
+        self.last_id
+    }
+
+    fn request(&mut self, request: Request<Command>) {
         if let Err(Busy(request)) = self.driver.request(request, self.clock.now()) {
             let leader = self.driver.process().leader();
             self.on_event(Event::Refused { request, leader, refusal: Refusal::Overloaded });
@@ -149,8 +184,9 @@ impl Node {
     fn execute_effects(&mut self) -> Result<(), Failure> {
         while let Some(effect) = self.driver.next_effect()? {
             match effect {
-                Effect::Send { to, message, .. } => self.network.send(to, message),
+                Effect::Send { to, message, .. } => self.peers.send(to, message),
                 Effect::Persist { token, record } => {
+                    self.peers.learn_from(&record);
                     let stored = Stored { token, record };
                     self.work.writes.push(Write { stored, keep_from: None });
                 }
@@ -162,38 +198,59 @@ impl Node {
             }
         }
         while let Some(warning) = self.driver.next_warning() {
-            eprintln!("{}: {warning}", self.driver.process().config().id());
+            eprintln!("{}: {warning}", self.identity.id);
         }
         Ok(())
     }
 
-    fn on_event(&mut self, event: Event<Add>) {
-        let Some(call) = event.ends().and_then(|id| self.open_calls.remove(&id)) else {
-            self.work.jobs.push(Job::Event(event));
-            return;
+    fn on_event(&mut self, event: Event<Command>) {
+        // No other node can store the founder's address. This entry precedes that of any joining node.
+        if matches!(event, Event::Leader { leader: Some(FOUNDER), .. })
+            && self.identity.id == FOUNDER
+        {
+            let id = self.next_id();
+            let command = Command::SetAddress(FOUNDER, self.identity.address);
+            self.request(Request::Propose { id, command });
+        }
+
+        match event.ends().and_then(|id| self.open_calls.remove(&id)) {
+            Some((call, responder)) => self.complete(call, responder, event),
+            None => self.work.jobs.push(Job::Event(event)),
+        }
+    }
+
+    fn complete(&mut self, call: protocol::Request, responder: Responder, event: Event<Command>) {
+        let raft = self.driver.process();
+        let leader = raft.leader().and_then(|id| self.peers.address(id));
+        let reject = |refusal: Refusal| {
+            let reason = match raft.leader() {
+                Some(_) => refusal.to_string(),
+                None => format!(
+                    "{} has no leader: it reaches no majority, or is not a member",
+                    self.identity.id
+                ),
+            };
+            Err(CallError::Rejected { reason, leader })
         };
 
-        let result = match event {
-            Event::Readable { .. } | Event::Proposed { outcome: Outcome::Committed { .. }, .. } => {
-                Ok(())
+        // The entries that a response depends on may still be in the queue, so it follows them there.
+        let response = match (event, call) {
+            (Event::Readable { .. }, protocol::Request::Get(key)) => {
+                return self.work.jobs.push(Job::Read(key, responder));
             }
-            Event::Proposed { outcome: Outcome::Lost { .. }, .. } => {
-                let leader = self.driver.process().leader();
-                Err(CallError::Rejected { reason: Refusal::LostLeadership, leader })
-            }
-            Event::Refused { refusal, leader, .. } => {
-                Err(CallError::Rejected { reason: refusal, leader })
-            }
+            (Event::Readable { .. }, _) => Ok(Value::Members(membership::list(raft, &self.peers))),
+            (Event::Proposed { outcome, .. }, call) => match (outcome, call) {
+                (Outcome::Committed { .. }, protocol::Request::Change(_)) => Ok(Value::Done),
+                (Outcome::Committed { index, .. }, _) => {
+                    return self.work.jobs.push(Job::Respond(index, responder));
+                }
+                (Outcome::Lost { .. }, _) => reject(Refusal::LostLeadership),
+                (Outcome::Unknown { .. }, _) => Err(CallError::Unknown),
+            },
+            (Event::Refused { refusal, .. }, _) => reject(refusal),
             _ => Err(CallError::Unknown),
         };
-
-        // A send fails only if the caller no longer waits.
-        match (call, result) {
-            (OpenCall::Add(reply), result) => _ = reply.send(result),
-            (OpenCall::Get(_, reply), Err(error)) => _ = reply.send(Err(error)),
-            // The entries that the read must see may still be in the queue.
-            (OpenCall::Get(key, reply), Ok(())) => self.work.jobs.push(Job::Read(key, reply)),
-        }
+        _ = responder.send(response);
     }
 }
 

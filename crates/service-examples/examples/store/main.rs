@@ -10,6 +10,8 @@
 //! Start a second node with `2 data2 127.0.0.1:21502 1=127.0.0.1:21501`, and enter
 //! `add 2 127.0.0.1:21502` at the first. With `--import`, a new cluster begins from the database
 //! in `DIRECTORY/state`.
+//!
+//! A copy needs redb 5.0.1, and so Rust 1.90. redb 3 can be unreadable after a power loss.
 
 mod store;
 

@@ -1,9 +1,9 @@
-//! A key-value store on redb.
+//! A key-value store on redb 5.0.1, which needs Rust 1.90.
 
 use std::path::Path;
 
 use redb::{
-    Database, Durability, Range, ReadOnlyTable, ReadableDatabase, ReadableTable,
+    Database, Durability, OwnedRange, ReadOnlyTable, ReadableDatabase, ReadableTable,
     ReadableTableMetadata, TableDefinition, WriteTransaction,
 };
 use serde::{Deserialize, Serialize};
@@ -117,7 +117,7 @@ impl DiskService for Store {
     }
 
     fn view(&self) -> Result<View, DiskError> {
-        Ok(View(self.data()?.range::<&str>(..)?))
+        Ok(View(self.data()?.range_owned(..)?))
     }
 
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError> {
@@ -148,7 +148,7 @@ impl DiskService for Store {
 }
 
 /// The rows of a read transaction. A part is a list of keys and values in CBOR.
-pub(crate) struct View(Range<'static, &'static str, &'static str>);
+pub(crate) struct View(OwnedRange<&'static str, &'static str>);
 
 impl View {
     fn part(&mut self) -> Result<Option<Vec<u8>>, DiskError> {
@@ -182,10 +182,22 @@ mod tests {
         type Contents = Vec<(String, String)>;
 
         fn contents(&self) -> Result<Self::Contents, DiskError> {
-            let rows = self.data()?.range::<&str>(..)?;
+            let rows = self.data()?.range_owned(..)?;
             rows.map(|row| Ok(row.map(|(key, value)| (key.value().into(), value.value().into()))?))
                 .collect()
         }
+    }
+
+    #[test]
+    fn database_of_redb_3_opens() -> Result<(), DiskError> {
+        let directory = tempfile::tempdir()?;
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/store-0.1.4.redb");
+        std::fs::copy(fixture, directory.path().join("store.redb"))?;
+
+        let store = Store::open(directory.path())?;
+        assert_eq!((store.len()?, store.get("colour")?), (20, Some("red".into())));
+        assert!(store.applied()? > 0 && !store.metadata()?.is_empty());
+        Ok(())
     }
 
     #[test]

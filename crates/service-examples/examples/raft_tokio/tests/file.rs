@@ -3,81 +3,125 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use redb::{Database, StorageBackend};
+use raft_core::transport::environment::{Choose, Seeded};
+use redb::{BackendError, Database, StorageBackend};
+
+use crate::directory::{self, Identity};
+use crate::machine::FOUNDER;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Crash {
     /// The process dies, and the operating system keeps what it has written.
     Kill,
-    /// The writes since the last fsync are lost.
+    /// A random subset of the changes since the last fsync survives.
     PowerLoss,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct File(Arc<Mutex<State>>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct State {
     written: Vec<u8>,
     synced: Vec<u8>,
-    /// How many more changes succeed, if a crash is planned.
-    changes_left: Option<u64>,
+    unsynced: Vec<Change>,
+    /// How many more changes and fsyncs succeed, if a crash is planned.
+    operations_left: Option<u64>,
+}
+
+#[derive(Clone, Debug)]
+enum Change {
+    Write { offset: usize, data: Vec<u8> },
+    Resize(usize),
+}
+
+impl Change {
+    fn apply(&self, bytes: &mut Vec<u8>) {
+        match *self {
+            // A write beyond a length that was lost is lost too.
+            Self::Write { offset, ref data } => {
+                if let Some(target) = bytes.get_mut(offset..offset + data.len()) {
+                    target.copy_from_slice(data);
+                }
+            }
+            Self::Resize(len) if len < bytes.len() => bytes.truncate(len),
+            Self::Resize(len) => bytes.append(&mut vec![0; len - bytes.len()]),
+        }
+    }
 }
 
 impl File {
+    /// A database with empty tables. The tests never read its identity.
+    pub(super) fn new() -> Self {
+        let file = Self(Arc::default());
+        let identity = Identity { cluster: 0, id: FOUNDER, address: ([127, 0, 0, 1], 0).into() };
+        directory::initialize(&file.open(), identity).unwrap();
+        file
+    }
+
     pub(super) fn open(&self) -> Database {
         Database::builder().create_with_backend(self.clone()).unwrap()
     }
 
-    /// Fails all later changes, including those with which redb would close the file cleanly.
-    pub(super) fn fail_after(&self, changes: u64) {
-        self.state().changes_left = Some(changes);
+    /// Fails all later operations, including those with which redb would close the file cleanly.
+    pub(super) fn fail_after(&self, operations: u64) {
+        self.state().operations_left = Some(operations);
     }
 
     /// The file that the next process finds.
-    pub(super) fn after(&self, crash: Crash) -> Self {
-        let state = self.state();
-        let written = match crash {
-            Crash::Kill => state.written.clone(),
-            Crash::PowerLoss => state.synced.clone(),
-        };
-        let synced = state.synced.clone();
-        Self(Arc::new(Mutex::new(State { written, synced, changes_left: None })))
+    pub(super) fn after(&self, crash: Crash, random: &mut Seeded) -> Self {
+        let mut state = State { operations_left: None, ..self.state().clone() };
+        if matches!(crash, Crash::PowerLoss) {
+            let quarters = random.choose(4);
+            let survivors = state.unsynced.drain(..).filter(|_| random.choose(4) < quarters);
+            survivors.for_each(|change| change.apply(&mut state.synced));
+            state.written.clone_from(&state.synced);
+        }
+        Self(Arc::new(Mutex::new(state)))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap()
     }
 
-    fn change(&self, change: impl FnOnce(&mut State)) -> io::Result<()> {
+    fn begin_operation(&self) -> io::Result<MutexGuard<'_, State>> {
         let mut state = self.state();
-        if let Some(left) = &mut state.changes_left {
+        if let Some(left) = &mut state.operations_left {
             *left = left.checked_sub(1).ok_or_else(|| io::Error::other("injected crash"))?;
         }
-        change(&mut state);
+        Ok(state)
+    }
+
+    fn change(&self, change: Change) -> Result<(), BackendError> {
+        let mut state = self.begin_operation()?;
+        change.apply(&mut state.written);
+        state.unsynced.push(change);
         Ok(())
     }
 }
 
 impl StorageBackend for File {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state().written.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        out.copy_from_slice(&self.state().written[offset as usize..][..out.len()]);
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        let state = self.state();
+        let mut rest = state.written.get(offset as usize..).unwrap_or_default();
+        Ok(io::Read::read_exact(&mut rest, out)?)
+    }
+
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        self.change(Change::Resize(len as usize))
+    }
+
+    fn sync_data(&self) -> Result<(), BackendError> {
+        let state = &mut *self.begin_operation()?;
+        state.unsynced.drain(..).for_each(|change| change.apply(&mut state.synced));
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.change(|state| state.written.resize(len as usize, 0))
-    }
-
-    fn sync_data(&self) -> io::Result<()> {
-        self.change(|state| state.synced.clone_from(&state.written))
-    }
-
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.change(|state| state.written[offset as usize..][..data.len()].copy_from_slice(data))
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        self.change(Change::Write { offset: offset as usize, data: data.to_vec() })
     }
 }
