@@ -22,7 +22,7 @@ use redb::{Database, DatabaseError, ReadableDatabase, TableDefinition};
 use serde::{Deserialize, Serialize};
 
 use crate::client::Client;
-use crate::machine::FOUNDER;
+use crate::machine::FIRST_NODE;
 use crate::{Failure, log, machine};
 
 const FILE: &str = "node.redb";
@@ -51,10 +51,10 @@ pub(crate) struct Identity {
 }
 
 impl Identity {
-    /// Only the founder may elect itself. Once the log names the members, it overrides this.
+    /// Only the first node may elect itself. Once the log names the members, it overrides this.
     pub(crate) fn config(&self) -> Result<Config, ConfigError> {
         let config = match self.id {
-            FOUNDER => Config::new(FOUNDER, [FOUNDER])?.allow_membership_changes(),
+            FIRST_NODE => Config::new(FIRST_NODE, [FIRST_NODE])?.allow_membership_changes(),
             id => Config::joining(id)?,
         };
         config.follower_reads().timeouts(HEARTBEAT_INTERVAL, ELECTION_TIMEOUT)
@@ -70,7 +70,7 @@ impl fmt::Display for Identity {
 pub(crate) fn found(directory: &Path, address: SocketAddr) -> Result<Identity, Failure> {
     prepare(directory)?;
     let cluster = RandomState::new().hash_one(SystemTime::now());
-    create(directory, Identity { cluster, id: FOUNDER, address })
+    create(directory, Identity { cluster, id: FIRST_NODE, address })
 }
 
 /// If this is interrupted, repeat it. The unused ID does no harm, because it never became a member.

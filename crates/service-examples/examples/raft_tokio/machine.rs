@@ -20,7 +20,7 @@ use crate::protocol::{CallError, Response, Value};
 use crate::sessions::{self, Session, Sessions};
 
 /// The first node. Each later one gets the next ID.
-pub(crate) const FOUNDER: NodeId = NodeId(1);
+pub(crate) const FIRST_NODE: NodeId = NodeId(1);
 
 const COUNTERS: TableDefinition<'_, &str, u64> = TableDefinition::new("counters");
 const ADDRESSES: TableDefinition<'_, u32, &str> = TableDefinition::new("addresses");
@@ -180,7 +180,7 @@ impl<'a> State<'a> {
                 return Ok(Ok(Value::Number(index)));
             }
             Command::NewNodeId => {
-                let last = self.last_node_id.get(())?.map_or(FOUNDER.0.into(), |id| id.value());
+                let last = self.last_node_id.get(())?.map_or(FIRST_NODE.0.into(), |id| id.value());
                 self.last_node_id.insert((), last + 1)?;
                 return Ok(Ok(Value::Number(last + 1)));
             }

@@ -23,7 +23,7 @@
 //! | [`client`] | finding the leader, and safe retries |
 //! | [`protocol`] | requests, responses and framed connections |
 //! | [`inbound`], [`peers`] | incoming and outgoing connections |
-//! | [`node`] | the event loop; [`membership`] plans changes of the members |
+//! | [`node`] | the event loop; [`membership`] plans membership changes |
 //! | [`storage`] | the blocking work, in batches: [`log`] stores records, and [`machine`] applies entries |
 //! | [`sessions`] | executing each addition exactly once |
 //!

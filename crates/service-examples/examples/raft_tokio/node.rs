@@ -25,7 +25,7 @@ use tokio::task::{JoinSet, yield_now};
 use crate::directory::Identity;
 use crate::inbound::{Responder, Server};
 use crate::log::{self, Write};
-use crate::machine::{self, Command, FOUNDER};
+use crate::machine::{self, Command, FIRST_NODE};
 use crate::peers::Peers;
 use crate::protocol::{self, CallError, MESSAGE_BYTES_MAX, Value, check_key};
 use crate::storage::{Job, Report, Storage, Work};
@@ -204,12 +204,12 @@ impl Node {
     }
 
     fn on_event(&mut self, event: Event<Command>) {
-        // No other node can store the founder's address. This entry precedes that of any joining node.
-        if matches!(event, Event::Leader { leader: Some(FOUNDER), .. })
-            && self.identity.id == FOUNDER
+        // No other node can store the first node's address. This entry precedes that of any joining node.
+        if matches!(event, Event::Leader { leader: Some(FIRST_NODE), .. })
+            && self.identity.id == FIRST_NODE
         {
             let id = self.next_id();
-            let command = Command::SetAddress(FOUNDER, self.identity.address);
+            let command = Command::SetAddress(FIRST_NODE, self.identity.address);
             self.request(Request::Propose { id, command });
         }
 

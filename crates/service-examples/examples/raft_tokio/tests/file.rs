@@ -7,7 +7,7 @@ use raft_core::transport::environment::{Choose, Seeded};
 use redb::{BackendError, Database, StorageBackend};
 
 use crate::directory::{self, Identity};
-use crate::machine::FOUNDER;
+use crate::machine::FIRST_NODE;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Crash {
@@ -54,7 +54,7 @@ impl File {
     /// A database with empty tables. The tests never read its identity.
     pub(super) fn new() -> Self {
         let file = Self(Arc::default());
-        let identity = Identity { cluster: 0, id: FOUNDER, address: ([127, 0, 0, 1], 0).into() };
+        let identity = Identity { cluster: 0, id: FIRST_NODE, address: ([127, 0, 0, 1], 0).into() };
         directory::initialize(&file.open(), identity).unwrap();
         file
     }
