@@ -40,10 +40,12 @@ async fn run(crash: Crash) {
     let mut history = History::new();
 
     // The first crash precedes any snapshot, whose restore would hide entries that are applied
-    // twice. The log has over 256 records, which text and little-endian keys would reorder.
+    // twice. The log has over 256 records, which text and little-endian keys would reorder. They
+    // share one session, because expired sessions would hide such entries too.
     history.write(&hosts).await;
-    for _ in 0..150 {
-        commit_barrier(&hosts).await;
+    let mut filler = client(&hosts);
+    for _ in 0..300 {
+        filler.add("filler", 0).await.unwrap();
     }
     for host in &mut hosts {
         host.stop(crash).await;
