@@ -23,7 +23,7 @@
 //! - Small values cause no probe and no delay.
 //! - A wait counts as a transfer only as far as the size of the value explains it on the slowest
 //!   supported link. The rest is a round trip, an fsync or a pause. The exception is a duel in which a
-//!   wait exceeds the longest backoff: behind the values of other instances, it would never end.
+//!   wait exceeds the longest backoff: the value may have queued behind those of other instances.
 //!
 //! A node of release 0.1.3 or earlier responds to a probe as to any `Question`, which serves as a
 //! receipt. While it rejoins, it responds to none: see [`NONCE_TAG`].

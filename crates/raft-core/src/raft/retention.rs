@@ -7,7 +7,7 @@
 //! |---|---|
 //! | receives a snapshot, and advances | the entries after that snapshot |
 //! | receives its backlog, and advances | the backlog, unless it outweighs the latest snapshot |
-//! | any other, such as one that is down or has a full disk | nothing |
+//! | any other, such as one that is down or has a full disk | nothing, once its response is overdue |
 //!
 //! A follower whose backlog is too heavy is *outrun*, and gets the snapshot that was just taken. If
 //! it is faster than the writes, its next backlog weighs less than that snapshot. So the leader warns
@@ -25,11 +25,11 @@ use super::{Raft, RoleState};
 use crate::compaction::Snapshot;
 use crate::{Command, Index};
 
-/// What a compaction needs to know about a follower.
+/// A follower's recent progress, which decides what a compaction retains.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Advance {
-    /// When the follower last stored entries or responded in a snapshot transfer, or that began.
-    /// `None` while it is current.
+    /// The time of the follower's latest acknowledgement or snapshot response, or else the start of
+    /// its transfer. `None` while it is current.
     pub(super) at: Option<Time>,
     /// Whether it was outrun since it was last current.
     pub(super) was_outrun: bool,

@@ -1,5 +1,4 @@
-//! What a node reports: why it stepped down, that its leader is lost, and that entries which it had
-//! applied were replaced.
+//! Diagnostics: the cause of a step-down, a lost leader, and the replacement of applied entries.
 
 use std::time::Duration;
 
