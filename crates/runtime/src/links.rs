@@ -2,6 +2,9 @@
 //!
 //! Messages use the framing of the `transport` crate. Messages in flight are lost when a connection
 //! fails.
+//!
+//! A failed link is dialled again after 20 ms to 1 s. Messages wait for a link only during its
+//! first handshake, which fails if the peer is not listening yet, or has an older link version.
 
 mod address;
 mod connection;

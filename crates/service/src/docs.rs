@@ -12,7 +12,6 @@ pub mod backup {}
 pub mod design {}
 
 /// [backup]: backup
-/// [divergence]: divergence
 /// [identity]: runtime
 /// [testing]: testing
 /// [trait]: crate::DiskService

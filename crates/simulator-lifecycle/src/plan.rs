@@ -1,4 +1,25 @@
 //! Life-cycle plans: the cluster of a run and the actions of its operator, as plain data.
+//!
+//! Three runs in four keep a majority of the disks intact. Each seed enables a third of these
+//! actions:
+//!
+//! - `stop`, `kill`: with or without a leadership transfer, for up to 8 s.
+//! - `join`, `remove`, `remove-joiner`: any member may be removed, even a live one while another is
+//!   down.
+//! - `replace`: a node is added at a new address, and the old one is removed after the promotion.
+//! - `lose-disk`, `lose-two-disks`, `lose-initial-disks`: the nodes restart empty, with unchanged
+//!   options.
+//! - `replace-volume`: the same, as soon as the cluster is healthy.
+//! - `roll-back`: one or several nodes restart from volume snapshots.
+//! - `fill-disk`: for up to 5 s.
+//! - `move`: one or two nodes restart at new addresses. The member lists are corrected later.
+//! - `reuse-address`: a current or former address goes to a node of an unrelated cluster.
+//! - `restore`: in `service`, nodes start and restart with one of two backups, or none.
+//! - `delay-handshake`: a proxy holds a connection back for up to 7.5 s.
+//! - `edit-list`: in a cluster configured by name, a member's address is appended to the list or
+//!   replaces another.
+//! - `fork`: a copy of all or most directories starts as a second cluster.
+//! - `import`: a backup of a database bootstraps a new cluster, whose nodes are added at once.
 
 use std::time::Duration;
 

@@ -1,4 +1,24 @@
 //! Sequences of operator actions as plain data, and their enumeration up to a given depth.
+//!
+//! The name of a sequence lists its steps. In each step, the node at that position acts:
+//!
+//! - `stop:1`, `start:1`: stops until it is started, or until the repairs begin.
+//! - `lose:1`, `lose:1+2`: restarts with an empty data directory.
+//! - `move:1`: restarts at a new address.
+//! - `replace:1`: gets a successor, which takes its position.
+//! - `foreign-node:1`: gives its address to an empty node of another cluster.
+//! - `foreign-server:1`: gives its address to a single server that has data.
+//! - `start:1`, `older:1`, `newer:1`: during bootstrap: starts or restarts with no backup, or with
+//!   one of two.
+//!
+//! These steps are not enumerated, but you can use them in the name of a sequence:
+//!
+//! - `join:4`: is added.
+//! - `snapshot:1`, `roll-back:1`: gets a volume snapshot; restarts from it.
+//! - `recover:1`: continues alone after a forced recovery. The others stay down until they are
+//!   started. In `service`, which recovers by a restore, it only restarts.
+//! - `hide:1`, `reveal:1`: has a name that its peers cannot resolve; can resolve again.
+//! - `write:1`: receives 60 writes.
 
 use std::fmt;
 

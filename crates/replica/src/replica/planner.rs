@@ -18,6 +18,10 @@
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
 //! - A `Join` is decided only when the machine has applied every committed removal.
+//!
+//! # Timeout
+//!
+//! A probe times out after a second, or after an election timeout if that is longer.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};

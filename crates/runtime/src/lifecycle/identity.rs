@@ -48,6 +48,10 @@
 //!
 //! A rejection can be delayed too. If a node has written its first record during the handshake, and
 //! the caller is not in the resulting cluster, the next handshake decides instead.
+//!
+//! # Restarts
+//!
+//! A restarted node checks its reachable peers for at most a second before it accepts messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;

@@ -11,6 +11,10 @@
 //! A node exits if a foreign file replaces an intact segment: the operator wants that log, and a
 //! rewrite would supersede it. While a loss is reported, a foreign file only counts as lost, because
 //! an exit would discard the only complete state.
+//!
+//! A loss is noticed within about a second, and when the node is stopped. A rewrite needs no
+//! quorum. If another directory takes the node's path, one file operation may still reach that
+//! directory.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -8,6 +8,9 @@
 //! | `state.restored` | nothing; it marks a database that may come from a backup, not from the log | kept until a start that does not restore |
 //!
 //! Renaming `state.incoming` to `state.new` is the commit point of an installation.
+//!
+//! On Unix, a node whose data directory is replaced commits nothing more and exits. Until then, the
+//! user's database can still open files in the new directory outside a commit.
 
 use std::fmt::Debug;
 use std::fs::{self, File};

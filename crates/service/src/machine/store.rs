@@ -15,6 +15,11 @@
 //! - The user's data, the tables and the log position change in one transaction.
 //! - A machine that has halted commits nothing, because its transaction may hold half a command.
 //! - A build loads no part of a snapshot whose versions it does not support.
+//!
+//! # Durable commits
+//!
+//! A commit is durable before the log is compacted, after the last part of a snapshot or a backup
+//! is loaded, when the node has started, and when it stops without an error.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;

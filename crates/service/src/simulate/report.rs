@@ -1,4 +1,12 @@
 //! The result of a simulation: its coverage, or the first violation.
+//!
+//! These rules point to a bug in this crate. The testing guide lists those that concern a service.
+//!
+//! - `linearizability`, `progress`: a write was lost or applied twice, a read was stale, or the
+//!   cluster did not recover under load.
+//! - `contradiction`, `contract`: a request had two different outcomes, or a node kept time from
+//!   advancing.
+//! - `log`, `log-bound`: the write-ahead log lost a record in a crash, or keeps growing under load.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -2,6 +2,8 @@
 //!
 //! A type passes all its variant names to the deserializer, so the report can also list those that
 //! never occurred. The variant of a value is read from its encoding.
+//!
+//! Replies that are an enum, a `Result`, an `Option` or a `bool` are counted, two levels deep.
 
 use std::collections::BTreeMap;
 
