@@ -1,4 +1,7 @@
 //! `ctl`: the administration commands for a cluster.
+//!
+//! They work even at the client limit, because a node reserves eight more connections for clients
+//! that begin with `CLIENT SETNAME concord-ctl`.
 
 pub(crate) mod access;
 pub(crate) mod address;

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Timestamps are in UTC, so the logs of all nodes can be merged by sorting. `docs/operate.md`
-//! explains each message.
+//! explains the messages.
 
 use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -51,7 +51,6 @@ pub mod pubsub {}
 
 /// [costs]: crate::docs::costs
 /// [transactions]: crate::docs::transactions
-/// [upgrades]: crate::docs::upgrades
 ///
 #[doc = include_str!("../docs/scripts.md")]
 pub mod scripts {}

@@ -1,4 +1,10 @@
 //! Backups: taking a snapshot, writing it to a file, and verifying such a file.
+//!
+//! A backup replaces its file atomically, so several may run at once. A new file is readable only
+//! by its owner, and a replaced file keeps its mode.
+//!
+//! A diverged node rejects an online backup. `ctl` then names a node that agrees with the majority,
+//! and takes the backup from the leader if it can reach it.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Error, Write};

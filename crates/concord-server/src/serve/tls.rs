@@ -1,4 +1,7 @@
 //! TLS options: the certificates for peer links and client connections.
+//!
+//! Size limits on requests and replies count plaintext bytes. TLS buffers at most another 64 KiB
+//! per connection.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! The topology that a node starts with: its ID, the addresses of the members, and its own sockets.
+//!
+//! A node's options override the addresses in its log. So a copy of a cluster whose `--member` list
+//! names new hosts for all members never dials the original.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::AtomicBool;

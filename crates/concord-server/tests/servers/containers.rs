@@ -2,6 +2,9 @@
 //!
 //! The commands, variables, mounts and probes come from the files. The tests act as the container
 //! engine and the operator, following `docs/containers.md`.
+//!
+//! They do not build the image, validate the files against the schemas of Docker and Kubernetes, or
+//! cover the ownership of volumes, resource limits and DNS caches.
 
 mod clients;
 mod engine;
