@@ -10,6 +10,9 @@
 //!    candidate satisfies is an error.
 //! 6. A candidate is not dominated by one that is unavailable on a side of a zone partition where it
 //!    is available.
+//!
+//! The metrics cover consistency, cost, durability, fault tolerance, the 99th percentiles of
+//! latency, and staleness. The function `metrics` lists them.
 
 use strategy::search::{Better, dominators};
 

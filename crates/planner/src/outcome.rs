@@ -376,6 +376,7 @@ pub struct Claim {
     /// The choice during a partition: `PA` (availability) or `PC` (consistency).
     pub in_partition: String,
     /// The choice without a partition, for the median client: `EL` (latency) or `EC` (consistency).
+    /// Its JSON key is `else`.
     #[serde(rename = "else")]
     pub otherwise: String,
     /// The added latency per millisecond of delay between zones, for the median client.

@@ -1,5 +1,9 @@
 //! The pricing oracle of column generation: finds the cheapest quorum, given node and latency
 //! prices.
+//!
+//! Latency is not additive over nodes, so the search runs once for each distinct latency, over the
+//! nodes that are at least that fast. If failures must be tolerated, slower nodes may be added,
+//! provided that the fast ones alone form a quorum.
 
 use alloc::vec::Vec;
 

@@ -11,6 +11,11 @@
 //!    rounds` are queries.
 //! 3. Load, network load and latency are additive over round trips. Each is `rounds` times its
 //!    value for single round trips at that read fraction, so the same solver applies.
+//!
+//! # Limits
+//!
+//! Reported values never exceed a candidate's limits, with one exception: where a limit is the
+//! lowest possible value, rounding may exceed it by a relative error of 10^-11.
 
 use quorum::QuorumSystem;
 use strategy::{
