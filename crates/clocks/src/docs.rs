@@ -3,11 +3,7 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
-/// [`CausalBuffer`]: crate::broadcast::CausalBuffer
-/// [`DvvSet`]: crate::dots::DvvSet
 /// [`Hlc`]: crate::Hlc
-/// [`VersionVector`]: crate::VersionVector
-/// [`itc::Stamp`]: crate::itc::Stamp
 /// [restarts]: crate::docs::restarts
 ///
 #[doc = include_str!("../docs/scenario.rustdoc")]

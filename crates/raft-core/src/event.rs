@@ -251,8 +251,8 @@ pub enum Outcome {
         term: Term,
     },
     /// The node lost leadership and did not learn the outcome within
-    /// [`Config::outcome_timeout`](crate::Config::outcome_timeout). The entry may be committed, now
-    /// or later.
+    /// [`Config::outcome_timeout`](crate::Config::outcome_timeout), or a snapshot replaced the
+    /// entry. The entry may be committed, now or later.
     Unknown {
         /// The node's term when it gave up.
         term: Term,

@@ -1,4 +1,7 @@
 //! Application interface for external snapshots: the tasks that Raft issues, and their results.
+//!
+//! Tasks need not wait for a lagging application, because a view reports its own position.
+//! Heartbeats continue while a task runs on another thread.
 
 use alloc::vec::Vec;
 

@@ -12,6 +12,10 @@
 //! 4. *A node that lost its disk can reconnect.* Its new incarnation number may be lower than the
 //!    one that a peer last saw. The peer then replies `Outdated` with the higher number, and the
 //!    node starts an incarnation above it.
+//!
+//! On a fast link, a loss delays delivery by about `repeat_ns` and one round trip. A message that a
+//! live peer never acknowledges is dropped after about 15 s, or later if the link loses other
+//! frames too.
 
 mod config;
 pub use config::{FRAME_BYTES, FifoConfig};

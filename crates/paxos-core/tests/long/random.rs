@@ -1,5 +1,8 @@
 //! Random schedules with fault injection, followed by a fault-free phase in which the cluster must
 //! make progress. A failure prints the schedule's seed. `PAXOS_SEED=17` offsets all seeds.
+//!
+//! The faults are loss, duplication, reordering, one-way partitions, crashes and slow disks. The
+//! invariants are checked after every step, also against an independent reading of the disks.
 
 use std::time::Duration;
 

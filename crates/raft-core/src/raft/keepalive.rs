@@ -17,6 +17,8 @@
 //! these periods, for request timeouts.
 //!
 //! Keepalives are disabled in an environment without a step limit (a maximum step duration).
+//!
+//! A busy leader that has lost its quorum or its disk steps down after the step.
 
 use core::time::Duration;
 

@@ -10,6 +10,10 @@
 //! | belongs to that round or a later one | warns |
 //!
 //! The leader does not repair the log, because the follower may have forgotten its vote too.
+//!
+//! If a voter returns without its data, the cluster can also replace committed entries. A node
+//! whose `last_applied` covers them warns once (`applied-entries-overwritten`). There is no such
+//! warning with external snapshots, or if a later snapshot replaces the state.
 
 use transport::{Context, Time, Warning};
 

@@ -1,5 +1,8 @@
 //! Membership changes by joint consensus (§6). `src/members.rs` describes the two phases.
 //!
+//! A leader that removes itself rejects the proposals that arrive after `C_new` with
+//! `LostLeadership`, so they are safe to retry.
+//!
 //! # Invariants
 //!
 //! - The latest configuration in the log is in effect, committed or not.

@@ -2,6 +2,10 @@
 //! make progress. A failure prints the shrunk schedule.
 //!
 //! The schedules are deterministic. Set `RAFT_SEED=17`, for example, to generate different ones.
+//!
+//! The faults are loss, duplication, reordering, one-way partitions, crashes and slow disks. The
+//! invariants are checked after every step, and Log Matching pairwise at the end. Configurations
+//! and snapshots at the same index must be equal.
 
 use std::cell::Cell;
 use std::rc::Rc;
