@@ -30,15 +30,17 @@ impl<T, A> DotFun<T, A> {
     }
 
     /// Appends a dot. The caller keeps the entries in order.
+    #[inline]
     pub(crate) fn push(&mut self, dot: Dot<A>, value: T) {
-        *self = match mem::take(self) {
-            Self::One(first) => Self::Many(vec![first, (dot, value)]),
-            Self::Many(entries) if entries.is_empty() => Self::One((dot, value)),
-            Self::Many(mut entries) => {
-                entries.push((dot, value));
-                Self::Many(entries)
+        match self {
+            Self::Many(entries) if !entries.is_empty() => entries.push((dot, value)),
+            _ => {
+                *self = match mem::take(self) {
+                    Self::One(first) => Self::Many(vec![first, (dot, value)]),
+                    Self::Many(_) => Self::One((dot, value)),
+                };
             }
-        };
+        }
     }
 
     /// Drops the entries that `is_dropped` selects, and returns whether there were any.
@@ -71,6 +73,10 @@ impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
         Self::write(value, transaction)
     }
 
+    fn dots(&self) -> impl Iterator<Item = &Dot<A>> {
+        self.entries().iter().map(|(dot, _)| dot)
+    }
+
     fn get(&self, dot: &Dot<A>) -> Option<&T> {
         self.find(borrowed(dot)).map(|(_, value)| value)
     }
@@ -85,6 +91,10 @@ impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
 impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
     fn is_empty(&self) -> bool {
         self.entries().is_empty()
+    }
+
+    fn holds(&self, dot: Dot<&A>) -> bool {
+        self.find(dot).is_some()
     }
 
     fn for_each_dot<'a>(&'a self, visit: &mut impl FnMut(&'a Dot<A>))
@@ -115,18 +125,20 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
     }
 
     fn cancel_at(&mut self, dot: Dot<&A>, cancelled: &DotRuns<A>) -> bool {
-        self.find(dot).is_some() && self.cancel(cancelled)
+        self.holds(dot) && self.cancel(cancelled)
+    }
+
+    #[inline]
+    fn is_same_leaf(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::One((ours, _)), Self::One((theirs, _))) => ours == theirs,
+            _ => self.dots().eq(other.dots()),
+        }
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
-        // Fast path: most leaves of two replicas are equal, and need no lookup of seen dots.
-        let our_dots = self.entries().iter().map(|(dot, _)| dot);
-        if our_dots.eq(other.entries().iter().map(|(dot, _)| dot)) {
-            return false;
-        }
-
-        let mut has_changed =
-            self.drop_if(|dot| other.get(dot).is_none() && sides.their_seen.contains(dot));
+        let mut has_changed = !sides.their_seen.is_empty()
+            && self.drop_if(|dot| other.get(dot).is_none() && sides.their_seen.contains(dot));
         for (dot, value) in other.entries() {
             if sides.unseen.contains(dot) {
                 self.push(dot.clone(), value.clone());
@@ -135,7 +147,9 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
         }
 
         // The entries are two sorted runs, which the sort merges in linear time.
-        if let Self::Many(entries) = self {
+        if let Self::Many(entries) = self
+            && !entries.is_sorted_by(|left, right| left.0 < right.0)
+        {
             entries.sort_by(|left, right| left.0.cmp(&right.0));
         }
         has_changed

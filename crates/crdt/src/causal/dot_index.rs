@@ -9,8 +9,8 @@
 //! Invariants: each indexed actor has at least one dot, and the `edges` of a row describe exactly
 //! the sequence numbers in its `keys`.
 
+use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included};
 
@@ -22,8 +22,8 @@ use super::dot_runs::{DotRuns, Run};
 #[derive(Clone)]
 pub(super) struct DotIndex<A, K> {
     rows: BTreeMap<A, Row<K>>,
-    /// The keys that hold only markers. Without them, a reader would have to search for a value.
-    hidden: BTreeSet<K>,
+    /// The number of keys that hold only markers. Without it, a reader would have to search for a value.
+    hidden_len: usize,
 }
 
 /// The dots of one actor.
@@ -40,27 +40,37 @@ struct Row<K> {
 struct Edges(BTreeMap<u64, u64>);
 
 impl<A: Ord + Clone, K> DotIndex<A, K> {
-    pub(super) const fn new() -> Self {
-        Self { rows: BTreeMap::new(), hidden: BTreeSet::new() }
-    }
-
-    pub(super) fn hidden_len(&self) -> usize {
-        self.hidden.len()
-    }
-
-    /// Records whether a key is hidden, after a change of its store.
-    pub(super) fn update_hidden<S: DotStore<A>>(&mut self, key: &K, store: &S)
+    /// Indexes the entries of a map. Building the trees in bulk is faster than inserting each dot.
+    pub(super) fn of<S: DotStore<A>>(entries: &BTreeMap<K, S>) -> Self
     where
-        K: Ord + Clone,
+        K: Clone,
     {
-        if !S::HAS_MARKERS {
-            return;
+        let mut by_actor = BTreeMap::<&A, Vec<(u64, K)>>::new();
+        let mut hidden_len = 0;
+        for (key, store) in entries {
+            store.for_each_dot(&mut |dot| {
+                by_actor.entry(&dot.actor).or_default().push((dot.number(), key.clone()));
+            });
+            hidden_len += usize::from(store.is_hidden());
         }
-        if store.is_empty() || store.has_value() {
-            self.hidden.remove(key);
-        } else {
-            self.hidden.insert(key.clone());
-        }
+
+        let rows = by_actor.into_iter().map(|(actor, keys)| {
+            let keys = BTreeMap::from_iter(keys);
+            let mut edges = Edges::default();
+            keys.keys().for_each(|number| edges.toggle(*number));
+            (actor.clone(), Row { keys, edges })
+        });
+        Self { rows: rows.collect(), hidden_len }
+    }
+
+    pub(super) const fn hidden_len(&self) -> usize {
+        self.hidden_len
+    }
+
+    /// Updates the number of hidden keys, after a change of one key's store.
+    pub(super) fn update_hidden(&mut self, was_hidden: bool, store: &impl DotStore<A>) {
+        self.hidden_len -= usize::from(was_hidden);
+        self.hidden_len += usize::from(store.is_hidden());
     }
 
     pub(super) fn insert(&mut self, dot: &Dot<A>, key: K) {
@@ -101,8 +111,8 @@ impl<A: Ord + Clone, K> DotIndex<A, K> {
         })
     }
 
-    pub(super) fn contains(&self, dot: &Dot<A>) -> bool {
-        self.rows.get(&dot.actor).is_some_and(|row| row.keys.contains_key(&dot.number()))
+    pub(super) fn contains(&self, dot: Dot<&A>) -> bool {
+        self.rows.get(dot.actor).is_some_and(|row| row.keys.contains_key(&dot.number()))
     }
 
     /// All indexed dots. O(runs).
@@ -126,7 +136,12 @@ impl Edges {
     }
 
     fn flip(&mut self, word: u64, bits: u64) {
-        match self.0.entry(word) {
+        // New dots are in the last word, which needs no search.
+        let entry = match self.0.last_entry() {
+            Some(last) if *last.key() == word => Entry::Occupied(last),
+            _ => self.0.entry(word),
+        };
+        match entry {
             Entry::Vacant(entry) => _ = entry.insert(bits),
             Entry::Occupied(entry) if *entry.get() == bits => _ = entry.remove(),
             Entry::Occupied(mut entry) => *entry.get_mut() ^= bits,
@@ -153,6 +168,8 @@ impl Edges {
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeSet;
+
     use quickcheck::{Gen, QuickCheck};
 
     use super::*;

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - no key has an empty store;
-//! - the index, if present, contains exactly the dots in the map, at any depth, and the keys without a value;
+//! - the index, if present, contains exactly the dots in the map, at any depth, and counts the keys
+//!   without a value;
 //! - a map gets an index when it has more than [`UNINDEXED_MAX`] dots, and keeps it. So an
 //!   unindexed map never contains an indexed one.
 
@@ -70,11 +71,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         let mut count = 0;
         self.for_each_dot(&mut |_| count += 1);
         if count > UNINDEXED_MAX {
-            let index = self.index.insert(Box::new(DotIndex::new()));
-            for (key, store) in &self.entries {
-                store.for_each_dot(&mut |dot| index.insert(dot, key.clone()));
-                index.update_hidden(key, store);
-            }
+            self.index = Some(Box::new(DotIndex::of(&self.entries)));
         }
     }
 
@@ -112,6 +109,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         };
 
         // An overwrite looks its key up once, and moves the index's copy of it to the new dot.
+        let was_hidden = ours.is_hidden();
         let mut copy = None;
         let mut elsewhere = Vec::new();
         for dot in dots {
@@ -126,7 +124,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         }
 
         ours.join(theirs, sides);
-        index.update_hidden(key, ours);
+        index.update_hidden(was_hidden, ours);
         theirs
             .for_each_dot(&mut |dot| index.insert(dot, copy.take().unwrap_or_else(|| key.clone())));
         for (key, dot) in elsewhere {
@@ -135,17 +133,45 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         true
     }
 
+    /// [`cancel`](DotStore::cancel), and then [`join`](DotStore::join).
+    pub(super) fn cancel_and_join(
+        &mut self,
+        cancelled: &DotRuns<A>,
+        other: &Self,
+        sides: &Sides<'_, A>,
+    ) {
+        let visits_all_keys = self.joins_in_one_pass(other);
+        if let Some(index) = self.index.as_mut().filter(|_| visits_all_keys) {
+            // Most cancelled dots were overwritten, so their keys stay. The pass drops the empty ones.
+            let dots: Vec<Dot<&A>> = index.within(cancelled).map(|(dot, _)| dot).collect();
+            for dot in dots {
+                if let Some(key) = index.remove(dot)
+                    && let Some(store) = self.entries.get_mut(&key)
+                {
+                    cancel_in(store, dot, cancelled, index);
+                }
+            }
+        } else {
+            self.cancel(cancelled);
+        }
+        self.join(other, sides);
+    }
+
+    /// Whether `other` is so large that a pass over both maps is faster than a lookup of each key.
+    fn joins_in_one_pass(&self, other: &Self) -> bool {
+        other.entries.len() > self.entries.len() / LOOKUP_RATIO
+    }
+
     /// Continues [`cancel_at`](DotStore::cancel_at) for a dot that was removed from the index.
     fn cancel_under(&mut self, key: K, dot: Dot<&A>, cancelled: &DotRuns<A>) -> bool {
         let (Entry::Occupied(mut entry), Some(index)) = (self.entries.entry(key), &mut self.index)
         else {
             return false;
         };
-        if !entry.get_mut().cancel_at(dot, cancelled) {
+        if !cancel_in(entry.get_mut(), dot, cancelled, index) {
             return false;
         }
 
-        index.update_hidden(entry.key(), entry.get());
         if entry.get().is_empty() {
             entry.remove();
         }
@@ -165,6 +191,13 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
             self.values_len() > 0
         } else {
             self.entries.values().any(S::has_value)
+        }
+    }
+
+    fn holds(&self, dot: Dot<&A>) -> bool {
+        match self.index() {
+            Some(index) => index.contains(dot),
+            None => self.entries.values().any(|store| store.holds(dot)),
         }
     }
 
@@ -227,9 +260,12 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         let may_cancel = !sides.their_seen.is_empty();
         debug_assert!(!may_cancel || self.index.is_none(), "only `cancel` updates an index");
 
+        let visits_all_keys = may_cancel || self.joins_in_one_pass(other);
         let mut has_changed = false;
-        let mut adopted = Vec::new();
+        let mut adopted =
+            Vec::with_capacity(other.entries.len().saturating_sub(self.entries.len()));
         let mut join_entry = |ours: Option<&mut S>, key: &K, theirs: &S| {
+            let was_hidden = self.index.is_some() && ours.as_deref().is_some_and(S::is_hidden);
             let changed: Option<&S> = match ours {
                 Some(ours) => ours.join(theirs, sides).then_some(ours),
                 None => restrict_entry((key, theirs), sides.unseen).and_then(|entry| {
@@ -238,7 +274,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
                 }),
             };
             if let (Some(index), Some(store)) = (&mut self.index, changed) {
-                index.update_hidden(key, store);
+                index.update_hidden(was_hidden, store);
                 theirs.for_each_dot(&mut |dot| {
                     if sides.unseen.contains(dot) {
                         index.insert(dot, key.clone());
@@ -249,13 +285,13 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         };
 
         let mut theirs = other.entries.iter().peekable();
-        if may_cancel || theirs.len() > self.entries.len() / LOOKUP_RATIO {
-            // One pass over both maps.
+        if visits_all_keys {
             self.entries.retain(|our_key, ours| {
                 while let Some((key, store)) = theirs.next_if(|(key, _)| *key < our_key) {
                     has_changed |= join_entry(None, key, store);
                 }
                 has_changed |= match theirs.next_if(|(key, _)| *key == our_key) {
+                    Some((_, store)) if ours.is_same_leaf(store) => false,
                     Some((key, store)) => join_entry(Some(ours), key, store),
                     None => may_cancel && ours.cancel(sides.their_seen),
                 };
@@ -272,6 +308,24 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         }
         has_changed
     }
+}
+
+/// [`cancel_at`](DotStore::cancel_at) in the store of one key, which also updates the hidden keys.
+fn cancel_in<K, S: DotStore<A>, A: Ord + Clone>(
+    nested: &mut S,
+    dot: Dot<&A>,
+    cancelled: &DotRuns<A>,
+    index: &mut DotIndex<A, K>,
+) -> bool {
+    // A leaf drops all its cancelled dots at once. Scanning it for each would take quadratic time.
+    if S::HAS_MARKERS && !nested.holds(dot) {
+        return false;
+    }
+
+    let was_hidden = nested.is_hidden();
+    let has_changed = nested.cancel_at(dot, cancelled);
+    index.update_hidden(was_hidden, nested);
+    has_changed
 }
 
 /// Returns a copy of a map entry restricted to `dots`, or `None` if the copy would be empty.

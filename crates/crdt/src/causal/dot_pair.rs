@@ -24,6 +24,10 @@ impl<H: DotStore<A>, T: DotStore<A>, A> DotStore<A> for DotPair<H, T> {
         self.head.has_value() || self.tail.has_value()
     }
 
+    fn holds(&self, dot: Dot<&A>) -> bool {
+        self.head.holds(dot) || self.tail.holds(dot)
+    }
+
     fn for_each_dot<'a>(&'a self, visit: &mut impl FnMut(&'a Dot<A>))
     where
         A: 'a,
@@ -50,7 +54,9 @@ impl<H: DotStore<A>, T: DotStore<A>, A> DotStore<A> for DotPair<H, T> {
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {
-        self.head.join(&other.head, sides) | self.tail.join(&other.tail, sides)
+        let has_changed =
+            !self.head.is_same_leaf(&other.head) && self.head.join(&other.head, sides);
+        has_changed | self.tail.join(&other.tail, sides)
     }
 }
 
@@ -58,6 +64,10 @@ impl<H: DotStore<A>, T: DotStore<A>, A> DotStore<A> for DotPair<H, T> {
 impl<A> DotStore<A> for () {
     fn is_empty(&self) -> bool {
         true
+    }
+
+    fn holds(&self, _: Dot<&A>) -> bool {
+        false
     }
 
     fn for_each_dot<'a>(&'a self, _: &mut impl FnMut(&'a Dot<A>))

@@ -22,6 +22,9 @@ pub(crate) type Run = Range<u64>;
 /// time.
 const INSERTS_MAX: usize = 8;
 
+/// Up to this many actors, a scan is faster than a binary search.
+const SCANNED_MAX: usize = 5;
+
 /// A set of dots.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct DotRuns<A> {
@@ -75,10 +78,14 @@ impl<A: Ord + Clone> DotRuns<A> {
         }
     }
 
+    #[inline]
     pub(crate) fn contains(&self, dot: &Dot<A>) -> bool {
-        let runs = self.runs_of(&dot.actor);
-        let run = runs.get(runs.partition_point(|run| run.end < dot.number()));
-        run.is_some_and(|run| run.start < dot.number())
+        let run = match self.runs_of(&dot.actor) {
+            // Without gaps in delivery, an actor has one run.
+            [only] => Some(only),
+            runs => runs.get(runs.partition_point(|run| run.end < dot.number())),
+        };
+        run.is_some_and(|run| run.contains(&(dot.number() - 1)))
     }
 
     /// The greatest sequence number of an actor; 0 if it has none.
@@ -102,7 +109,11 @@ impl<A: Ord + Clone> DotRuns<A> {
         }
     }
 
+    #[inline]
     fn runs_of(&self, actor: &A) -> &[Run] {
+        if self.rows.len() <= SCANNED_MAX {
+            return self.rows.iter().find(|(own, _)| own == actor).map_or(&[], |(_, runs)| runs);
+        }
         self.position(actor).map_or(&[], |index| &self.rows[index].1)
     }
 

@@ -21,14 +21,8 @@ impl<A> Tallies<A> {
     }
 }
 
-impl<A: Ord + Clone> DotStore<A> for Tallies<A> {
-    const HAS_MARKERS: bool = true;
-
-    fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    fn has_value(&self) -> bool {
+impl<A: Ord + Clone> Tallies<A> {
+    fn has_open_series(&self) -> bool {
         let is_total = |(_, tally): &&(_, Tally<A>)| matches!(tally, Tally::Added { .. });
         let Some((dot, total)) = self.entries().iter().find(is_total) else {
             return false;
@@ -43,6 +37,29 @@ impl<A: Ord + Clone> DotStore<A> for Tallies<A> {
         };
         !self.entries().iter().any(covers_first)
             || series_by(self, |_| true).into_values().any(Series::is_open)
+    }
+}
+
+impl<A: Ord + Clone> DotStore<A> for Tallies<A> {
+    const HAS_MARKERS: bool = true;
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    #[inline]
+    fn has_value(&self) -> bool {
+        match self.entries() {
+            [] | [(_, Tally::Removed { .. })] => false,
+            entries if entries.iter().all(|(_, tally)| matches!(tally, Tally::Added { .. })) => {
+                true
+            }
+            _ => self.has_open_series(),
+        }
+    }
+
+    fn holds(&self, dot: Dot<&A>) -> bool {
+        self.0.holds(dot)
     }
 
     fn for_each_dot<'a>(&'a self, visit: &mut impl FnMut(&'a Dot<A>))
@@ -66,6 +83,11 @@ impl<A: Ord + Clone> DotStore<A> for Tallies<A> {
 
     fn cancel_at(&mut self, dot: Dot<&A>, cancelled: &DotRuns<A>) -> bool {
         self.0.cancel_at(dot, cancelled)
+    }
+
+    #[inline]
+    fn is_same_leaf(&self, other: &Self) -> bool {
+        self.0.is_same_leaf(&other.0)
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {

@@ -70,3 +70,50 @@ fn indexed_maps_agree_with_the_general_merge() {
     }
     assert!((100..2_900).contains(&empty_states), "{empty_states}");
 }
+
+#[test]
+fn whole_states_agree_with_their_deltas() {
+    type Counters = OrMap<u8, Counter<u8>>;
+
+    let mut start = Counters::new();
+    for key in 0..=u8::MAX {
+        start.update(&OLD_ACTOR, key, |it| it.add(1)).unwrap();
+    }
+
+    for seed in 0..20 {
+        let mut random = Gen::from_size_and_seed(100, seed);
+        let mut edit = |state: &mut Counters, actor| {
+            let key = u8::arbitrary(&mut random) % 12;
+            match u8::arbitrary(&mut random) % 5 {
+                0 => state.compact(&actor),
+                1 | 2 => state.remove(&actor, &key).unwrap(),
+                _ => state.update(&actor, key, |it| it.add(1)).unwrap(),
+            }
+        };
+
+        let (mut ours, mut theirs) = (start.clone(), start.clone());
+        for _ in 0..5 {
+            (0..6).for_each(|_| _ = edit(&mut ours, 0));
+            let (mut by_deltas, mut by_batch) = (ours.clone(), ours.clone());
+            let mut batch = Counters::new();
+            for _ in 0..12 {
+                let delta = edit(&mut theirs, OLD_ACTOR);
+                by_deltas.merge(&delta);
+                batch.merge(&delta);
+            }
+
+            // The batch has few keys, which are looked up. The state is merged in one pass.
+            by_batch.merge(&batch);
+            ours.merge(&theirs);
+            theirs.merge(&ours);
+            for map in [&ours, &theirs, &by_batch, &by_deltas] {
+                assert_eq!(*map, by_deltas, "seed {seed}");
+                assert_eq!(
+                    map.len(),
+                    map.keys().filter(|key| map.contains_key(*key)).count(),
+                    "seed {seed}"
+                );
+            }
+        }
+    }
+}
