@@ -77,7 +77,7 @@ impl VectorClock {
     #[inline]
     pub fn merge_bytes(&mut self, bytes: &[u8]) -> Result<bool, ClockError> {
         match self.join_small(bytes) {
-            Some(has_changed) => Ok(has_changed),
+            Some(merged) => Ok(merged.has_changed),
             None => self.join_bytes(bytes, None),
         }
     }

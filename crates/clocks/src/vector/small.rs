@@ -11,6 +11,11 @@ use crate::counters::bound_of;
 use crate::kernel::{self, LINE, narrow, widen};
 use crate::wire::packed::{SHORT_HEADER_BYTES, short_header};
 
+/// The result of a merge that this module has handled.
+pub(super) struct Merged {
+    pub(super) has_changed: bool,
+}
+
 /// Calls the method with the clock's width as its constant parameter.
 macro_rules! by_width {
     ($clock:ident.$method:ident $arguments:tt) => {
@@ -34,16 +39,19 @@ impl VectorClock {
         by_width!(self.encode_slots(out))
     }
 
-    /// Merges the message, and returns whether the clock has changed.
     #[inline(always)]
-    pub(super) fn join_small(&mut self, bytes: &[u8]) -> Option<bool> {
+    pub(super) fn join_small(&mut self, bytes: &[u8]) -> Option<Merged> {
         by_width!(self.join_slots(bytes))
     }
 
     /// [`join_small`](Self::join_small), if a tick of `own_slot` cannot fail afterwards. That depends
     /// only on this clock, because the counters of the message are small.
     #[inline(always)]
-    pub(super) fn join_small_before_tick(&mut self, own_slot: usize, bytes: &[u8]) -> Option<bool> {
+    pub(super) fn join_small_before_tick(
+        &mut self,
+        own_slot: usize,
+        bytes: &[u8],
+    ) -> Option<Merged> {
         if self.slots() >= LINE || own_slot >= self.slots() {
             return None;
         }
@@ -63,7 +71,7 @@ impl VectorClock {
     }
 
     #[inline(never)]
-    fn join_slots<const N: usize>(&mut self, bytes: &[u8]) -> Option<bool> {
+    fn join_slots<const N: usize>(&mut self, bytes: &[u8]) -> Option<Merged> {
         let own = self.counters.inline_mut()?.first_chunk_mut::<N>()?;
         join::<N, 4>(self.epoch, own, bytes)
             .or_else(|| join::<N, 2>(self.epoch, own, bytes))
@@ -98,7 +106,7 @@ fn join<const N: usize, const SIZE: usize>(
     epoch: u64,
     own: &mut [u64; N],
     bytes: &[u8],
-) -> Option<bool> {
+) -> Option<Merged> {
     let (header, body) = bytes.split_first_chunk()?;
     if body.len() != N * SIZE || *header != short_header(epoch, N, SIZE)? {
         return None;
@@ -111,5 +119,5 @@ fn join<const N: usize, const SIZE: usize>(
 
     // In a canonical encoding, half the size would be too small.
     let is_canonical = SIZE == 1 || bound_of(&other) >> (4 * SIZE) != 0;
-    is_canonical.then(|| kernel::join_array(own, &other))
+    is_canonical.then(|| Merged { has_changed: kernel::join_array(own, &other) })
 }
