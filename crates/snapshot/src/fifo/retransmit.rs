@@ -7,15 +7,16 @@
 //!
 //! | event | condition | action |
 //! |---|---|---|
-//! | a round ends | the oldest message is [small](is_small) | retransmit it; in the first round after a recent loss, also the small ones directly behind it |
+//! | a round ends | the oldest message is [small](is_small) | retransmit it |
 //! | a round ends | | probe with a `Hello` for incarnation 0, to which a live peer replies; for a lone small message, only from round [`PROBED_FROM`] |
-//! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round; on a link without a queue, also the others from before the probe |
+//! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round; on a link without a queue, also the small ones from before the probe |
 //! | an acknowledgement | it stops short of a message sent before that loss | retransmit that too |
 //! | round [`STALLED_AFTER`] ends | a message is waiting | notify the client once |
 //! | a reply | the oldest message is lost after [`REJECTIONS_MAX`] rejections | drop it, and start a new session |
 //!
-//! The peer may have buffered the messages behind the oldest, so their copies may be needless. One
-//! event sends at most [`REPAIR_BYTES_MAX`] of them, and none of unknown size.
+//! The peer may have buffered the messages behind the oldest, so their copies may be needless. A
+//! reply triggers at most [`REPAIR_BYTES_MAX`] of them. A timeout triggers none: on a slow link, they
+//! would cause the next timeout.
 //!
 //! The probes also repeat the handshake. A peer that is down soon costs at most two small frames
 //! per 16 × `repeat_ns`, regardless of the queue length.
@@ -47,7 +48,8 @@ const REJECTIONS_MAX: u32 = 24;
 /// Up to this size, a copy costs little more than a probe and its reply with their headers.
 const SMALL_BYTES_MAX: usize = 256;
 /// The budget for the copies that accompany that of the oldest message, including their headers.
-const REPAIR_BYTES_MAX: usize = 32 << 10;
+/// A link of 1 Mbit/s carries them within the default `repeat_ns`.
+const REPAIR_BYTES_MAX: usize = 5 << 10;
 /// The maximum number of probes that replies trigger per `repeat_ns`.
 const EXTRA_PROBES_MAX: u32 = 4;
 
@@ -95,24 +97,25 @@ impl Backoff {
     }
 }
 
-/// Whether the size of a message is known. The inline size, which is the default weight, says
-/// nothing about a type that may own heap data.
-const fn is_weighed<M>(outgoing: &Outgoing<M>) -> bool {
-    !mem::needs_drop::<M>() || outgoing.bytes != size_of::<M>()
-}
-
-/// Whether a message is known to be cheap to repeat.
+/// Whether a message is known to be cheap to repeat. The inline size, which is the default weight,
+/// says nothing about a type that may own heap data.
 const fn is_small<M>(outgoing: &Outgoing<M>) -> bool {
-    outgoing.bytes <= SMALL_BYTES_MAX && is_weighed(outgoing)
+    let is_unweighed = mem::needs_drop::<M>() && outgoing.bytes == size_of::<M>();
+    outgoing.bytes <= SMALL_BYTES_MAX && !is_unweighed
 }
 
-/// The number of messages to retransmit: the oldest, and its successors while they `qualify` and fit
-/// into the budget.
-fn repair_len<M: Clone>(session: &Session<M>, qualify: impl Fn(&Outgoing<M>) -> bool) -> usize {
+/// The number of messages to retransmit once the oldest is known to be lost.
+fn repair_len<M: Clone>(session: &Session<M>) -> usize {
+    if !session.probes.is_fast_and_lossy() {
+        return 1;
+    }
+
     let mut bytes = 0_usize;
     let successors = session.in_flight().skip(1).take_while(|it| {
         bytes = bytes.saturating_add(it.bytes).saturating_add(FRAME_BYTES);
-        bytes <= REPAIR_BYTES_MAX && is_weighed(it) && qualify(it)
+        let may_be_lost =
+            it.transmissions.copies == 0 && session.probes.has_left_network(it.transmissions);
+        bytes <= REPAIR_BYTES_MAX && is_small(it) && may_be_lost
     });
     1 + successors.count()
 }
@@ -150,13 +153,7 @@ where
         let copy_suffices = repeats && session.in_flight().len() == 1 && rounds < PROBED_FROM;
         let probes = !session.is_established || oldest.is_some() && !copy_suffices;
         if repeats {
-            // Without a recent loss, the others may merely be queued, and their copies would cause
-            // the next timeout. After the first round, the peer is probably down.
-            let is_loss_likely = rounds == 1 && session.probes.is_fast_and_lossy();
-            let durable = self.incarnation.durable;
-            let count =
-                repair_len(session, |it| is_loss_likely && is_small(it) && it.after <= durable);
-            (0..count).for_each(|position| self.send_again(index, position, cx));
+            self.send_again(index, 0, cx);
         }
         if probes {
             for _ in 0..self.sessions[index].probes.on_timeout() {
@@ -194,13 +191,7 @@ where
                 let wait_ns = session.backoff.wait_ns(self.repeat_ns);
                 session.retransmit_at = Some(cx.now().plus_nanos(wait_ns));
 
-                let probes = session.probes;
-                let count = repair_len(session, |it| {
-                    probes.is_fast_and_lossy()
-                        && it.transmissions.copies == 0
-                        && probes.has_left_network(it.transmissions)
-                });
-                for position in 0..count {
+                for position in 0..repair_len(session) {
                     self.sessions[index].record_copy(position, cx.now());
                     self.send_again(index, position, cx);
                 }

@@ -86,7 +86,7 @@ fn repeated(net: &Net) -> usize {
 
 #[test]
 fn lost_burst_costs_one_timeout() {
-    for (count, bytes, millis) in [(1, 8, 52), (64, 8, 54), (64, 300, 54), (1_000, 256, 70)] {
+    for (count, bytes, millis) in [(1, 8, 52), (64, 8, 54), (64, 300, 66), (1_000, 256, 70)] {
         let mut net = start(count, FAST_MBIT);
         send_lost(&mut net, &vec![bytes; count]);
         assert_eq!(received_after(&mut net, millis * MS), count, "{bytes} bytes");
@@ -101,7 +101,7 @@ fn copies_for_one_loss_have_byte_budget() {
         send_lost(&mut net, &[bytes]);
         send(&mut net, &[bytes; 999]);
         assert_eq!(received_after(&mut net, 1_000 * MS), 1_000);
-        assert!((repeated(&net) - 1) * (50 + bytes) <= 32 << 10, "{bytes} bytes");
+        assert!((repeated(&net) - 1) * (50 + bytes) <= 5 << 10, "{bytes} bytes");
     }
 }
 
@@ -132,4 +132,21 @@ fn lossy_link_carries_thousand_messages_a_second() {
     net.drop_if(move |_| random.choose(100) < 5);
     send(&mut net, &[8; 5_000]);
     assert_eq!(received_after(&mut net, 5_000 * MS), 5_000);
+}
+
+#[test]
+fn losses_on_slow_link_cause_no_lasting_copies() {
+    for (bytes, mbit_per_second, copies_max) in [(100, 1, 50), (256, 2, 50), (1_000, 5, 2)] {
+        let mut net = start(64, mbit_per_second);
+        let mut count = 0;
+        net.drop_if(move |it| {
+            let is_message = matches!(it.message.body, FrameBody::Message { .. });
+            count += u32::from(is_message);
+            is_message && [100, 110].contains(&count)
+        });
+
+        send(&mut net, &[bytes; 2_000]);
+        assert_eq!(received_after(&mut net, 3_500 * MS), 2_000, "{bytes} bytes");
+        assert!(repeated(&net) <= copies_max, "{bytes} bytes: {} copies", repeated(&net));
+    }
 }

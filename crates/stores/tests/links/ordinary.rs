@@ -103,7 +103,7 @@ fn fifo_meets_bounds() {
         (300, Lan, Lossy, 902, 94.3),
         (300, Lan, Reordering, 1_499, 41.7),
         (300, Wan, Clean, 1_183, 64.3),
-        (300, Wan, Lossy, 344, 226.2), // a copy waits for a probe
+        (300, Wan, Lossy, 218, 342.5), // a copy waits for a probe
         (300, Wan, Reordering, 1_119, 65.9),
         (100_000, Lan, Clean, 1_500, 40.0),
         (100_000, Lan, Lossy, 902, 94.3),
