@@ -375,6 +375,14 @@ impl<P: Process> Runtime<P> {
         self.progress.is_disk_full()
     }
 
+    /// [`is_disk_full`](Self::is_disk_full), for a caller that then rejects a client's write. The
+    /// process can see that, and hand its leadership over.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reject_write(&self) -> bool {
+        self.progress.reject_write()
+    }
+
     /// Whether a segment that a restart needs was deleted or truncated. The call is cheap.
     #[doc(hidden)]
     #[must_use]

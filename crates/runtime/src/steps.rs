@@ -160,6 +160,10 @@ impl StepMonitor for Monitor {
         self.log.is_disk_full()
     }
 
+    fn has_rejected_write(&self) -> bool {
+        self.log.has_rejected_write()
+    }
+
     fn has_rewrite_request(&self) -> bool {
         self.requests_rewrite.get()
     }

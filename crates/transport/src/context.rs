@@ -427,6 +427,13 @@ impl<P: Process> Context<'_, P> {
         self.monitor.is_some_and(StepMonitor::is_disk_full)
     }
 
+    /// Whether a client's write was rejected outside the process since the disk became full.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_rejected_write(&self) -> bool {
+        self.monitor.is_some_and(StepMonitor::has_rejected_write)
+    }
+
     /// Whether `take_rewrite_request` would return `true`. A wrapper must then wake its inner process.
     #[doc(hidden)]
     #[must_use]

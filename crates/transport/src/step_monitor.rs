@@ -48,6 +48,12 @@ pub trait StepMonitor {
         false
     }
 
+    /// See `Context::has_rejected_write`.
+    #[doc(hidden)]
+    fn has_rejected_write(&self) -> bool {
+        false
+    }
+
     /// See `Context::has_rewrite_request`.
     #[doc(hidden)]
     fn has_rewrite_request(&self) -> bool {

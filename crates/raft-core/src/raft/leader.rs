@@ -50,6 +50,8 @@ pub(super) struct Leadership {
     pub(super) transfer: Option<Transfer>,
     /// The entry that checks whether the followers can write, during a stalled log rewrite.
     pub(super) write_check: Option<Index>,
+    /// The latest entry of `append_no_op`, if no other kind of entry was waiting for the disk then.
+    pub(super) idle_no_op: Option<Index>,
 }
 
 impl Leadership {
@@ -87,6 +89,7 @@ impl<T: Command> Raft<T> {
             may_have_pending_change: true,
             transfer: None,
             write_check: None,
+            idle_no_op: None,
         });
         self.link_delay = LinkDelay::default();
         self.announce_leader(known, cx);
@@ -166,6 +169,9 @@ impl<T: Command> Raft<T> {
         // Followers that cannot commit without a full leader cannot elect without its vote either.
         let is_irreplaceable = cx.is_disk_full() && self.commit < self.log.last().index;
         let must_yield = must_yield && !is_irreplaceable;
+
+        // No write waits behind a check of the followers, whose disks may be full too.
+        let must_yield = must_yield && !(cx.is_disk_full() && self.has_only_no_ops_pending());
         let must_yield =
             must_yield && (!self.is_rewriting_log() || self.confirm_followers_write(cx));
         if must_yield {

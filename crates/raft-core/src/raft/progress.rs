@@ -206,6 +206,8 @@ impl Progress {
                 // Small appends have not shown that the link carries a backlog on time.
                 self.slow_start.get_or_insert(SlowStart::INITIAL);
             }
+            self.slow_start.get_or_insert(SlowStart::AFTER_GAP).on_gap();
+
             self.mode = Mode::Probing { waiting: false };
             self.clear_in_flight();
             // A delayed response must not move `next` below the match index.

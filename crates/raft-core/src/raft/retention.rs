@@ -6,6 +6,7 @@
 //! | follower | a compaction keeps, beyond `kept_bytes_max` |
 //! |---|---|
 //! | receives a snapshot, and advances | the entries after that snapshot |
+//! | has stored no chunk, and has ignored its transfer for an election timeout | the same, unless they outweigh the latest snapshot |
 //! | receives its backlog, and advances | the backlog, unless it outweighs the latest snapshot |
 //! | any other, such as one that is down or has a full disk | nothing, once its response is overdue |
 //!
@@ -49,8 +50,13 @@ impl<T: Command> Raft<T> {
         let mut is_sending = false;
         if let RoleState::Leader(leadership) = &self.role {
             for peer in leadership.peers.iter().filter(|peer| self.is_advancing(peer, cx.now())) {
-                if matches!(peer.mode, Mode::Installing(_)) {
-                    is_sending |= self.is_alive(peer, cx.now());
+                if let Mode::Installing(install) = &peer.mode {
+                    let is_new =
+                        |at: Time| cx.now() <= at.plus_nanos(self.config.election_timeout_ns);
+                    let is_under_way =
+                        install.held > Index(0) || peer.advance.0.at.is_some_and(is_new);
+                    is_sending |= self.is_alive(peer, cx.now())
+                        && (is_under_way || self.fits_snapshot(install.position.index, limit));
                 } else if self.fits_snapshot(peer.matched, limit) {
                     keep = keep.min(peer.matched);
                 } else if self.fits_snapshot(peer.next.previous(), limit) {

@@ -90,9 +90,20 @@ impl<T: Command> Raft<T> {
         }
 
         let index = self.log.last().index.next();
+        let is_idle = self.durability.is_idle() || self.has_only_no_ops_pending();
+        if let RoleState::Leader(leadership) = &mut self.role {
+            leadership.idle_no_op = is_idle.then_some(index);
+        }
+
         self.append_durably(Batch::blank(self.term, index), cx);
         self.replicate(cx);
         Some(index)
+    }
+
+    /// Whether [`append_no_op`](Self::append_no_op) has made all entries that wait for the disk.
+    pub(super) fn has_only_no_ops_pending(&self) -> bool {
+        let last = self.log.last().index;
+        matches!(&self.role, RoleState::Leader(leadership) if leadership.idle_no_op == Some(last))
     }
 
     /// Persists the entries from `first` on, and returns the token at which they begin.

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | a term or a snapshot transfer begins, or entries were lost during a long silence | one message |
 //! | a current peer loses entries while only small ones are in flight | likewise |
+//! | any other gap | at most ten messages, because a gap wastes all that are queued behind it |
 //! | a large message is acknowledged, and responses are regular | grows by one, so it doubles per round trip |
 //! | a response ends a long silence | is halved; it is at least two if clients wrote half a message since the last such response |
 //!
@@ -34,6 +35,12 @@ pub(super) struct SlowStart {
 
 impl SlowStart {
     pub(super) const INITIAL: Self = Self { window: 1, is_late: false, log_end: None };
+    pub(super) const AFTER_GAP: Self = Self { window: 10, ..Self::INITIAL };
+
+    /// Notes that a message was lost or overtaken.
+    pub(super) fn on_gap(&mut self) {
+        self.window = self.window.min(Self::AFTER_GAP.window);
+    }
 
     /// Whether another message may follow `messages` unacknowledged ones with `bytes` in total.
     pub(super) const fn allows(self, messages: usize, bytes: usize) -> bool {

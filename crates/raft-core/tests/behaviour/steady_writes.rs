@@ -6,6 +6,7 @@ use raft_core::status::PeerState;
 use raft_core::{Config, Index, Message, Raft, Request};
 use testkit::links::{Links, Shape, Sharing};
 use transport::cluster::Cluster;
+use transport::environment::{Choose, Seeded};
 use transport::{NodeId, RequestId};
 
 use crate::common::watched::{ROW_BYTES, Row, Watched};
@@ -153,4 +154,34 @@ fn only_silence_restarts_slow_start() {
         }
         assert_eq!(cluster.take(LEADER, REMOTE).iter().map(rows).sum::<usize>(), resent);
     }
+}
+
+#[test]
+fn losses_waste_no_wide_windows() {
+    const ROWS: u64 = 5_000;
+
+    let mut net = start();
+    net.stop(REMOTE);
+    for _ in 0..ROWS {
+        net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
+        net.run_for(Duration::from_millis(1));
+    }
+
+    let mut random = Seeded::new(1);
+    net.drop_if(move |_| random.choose(100) < 5);
+    net.set_rate(1_000);
+    net.restart(REMOTE).unwrap();
+    let before = net.sent_bytes();
+    net.time_until(Duration::from_secs(60), |net| raft(net, REMOTE).applied().0 > ROWS).unwrap();
+
+    let sent = ((net.sent_bytes() - before) / ROW_BYTES) as u64;
+    assert!(sent < 3 * ROWS, "{sent} rows were sent");
+}
+
+#[test]
+fn unanswered_transfer_retains_at_most_one_snapshot() {
+    let mut net = after_outage(STATE_ROWS + 10);
+    net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
+    let retained = write(&mut net, 4 * STATE_ROWS, 80);
+    assert!(retained <= STATE_ROWS + KEPT_ROWS, "{retained} entries");
 }

@@ -266,7 +266,7 @@ impl EventLoop {
         let id = RequestId(connection.id);
         connection.submitted = Some(calls.clone());
         // A leadership transfer appends nothing to the log.
-        if !is_read && self.shared.runtime.is_disk_full() && calls.first_name() != Some(b"FAILOVER")
+        if !is_read && calls.first_name() != Some(b"FAILOVER") && self.shared.runtime.reject_write()
         {
             return self.refuse(slot, Failure::DiskFull, None);
         }

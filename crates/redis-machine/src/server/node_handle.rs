@@ -78,6 +78,10 @@ impl NodeHandle {
         self.runtime().is_some_and(Runtime::is_disk_full)
     }
 
+    pub(super) fn reject_write(&self) -> bool {
+        self.runtime().is_some_and(Runtime::reject_write)
+    }
+
     pub(super) fn connect_by_name(&self, peer: NodeId, address: impl Into<String>) {
         if let Some(runtime) = self.runtime() {
             runtime.connect_by_name(peer, address);

@@ -11,8 +11,9 @@
 //! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a leader
 //!   that still serves reads, and elect none. An idle voter's log may be blocked unnoticed, so if the
 //!   election needs a third node, the round begins with a no-op entry.
-//! - **A leader makes no offer while it rewrites its log.** The voters may be waiting for their own
-//!   rewrites, which it cannot see. If writes arrive and commit without it, Raft makes it step down.
+//! - **While it rewrites its log, a leader makes offers only for a client that wants to write.** It could
+//!   not store the next term, and would lose its own reads and backups. If writes arrive through
+//!   other nodes and commit without it, Raft makes it step down.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -29,6 +30,9 @@ use crate::message::Wire;
 /// An ignored offer delays proposals by an election timeout, so rounds are rare.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
 
+/// The same clean-up may have hit the voters, which check their files once a second.
+const REWRITE_OFFER_DELAY: Duration = Duration::from_secs(2);
+
 /// How long a leader may commit nothing before it concludes that its followers cannot write.
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
@@ -36,6 +40,8 @@ const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(super) struct FullDisk {
     round: Option<Round>,
     paused_until: Time,
+    /// During a log rewrite on a full disk, the earliest time for an offer.
+    rewrite_offers_from: Option<Time>,
     /// The newest record that has become durable since the start.
     pub(super) durable: Token,
     /// A leader's commit index, and since when later entries have been waiting there.
@@ -71,16 +77,27 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.watch_commits(cx);
         if !cx.is_disk_full() {
             self.full_disk.0.round = None;
+            self.full_disk.0.rewrite_offers_from = None;
         } else if self.handover.is_some_and(|it| !it.is_offer()) {
             // That handover tries the voters itself, and further offers would delay a stop.
             self.full_disk.0.paused_until = cx.now() + ROUND_PAUSE;
         } else if self.leads()
-            && !self.raft.is_rewriting_log()
+            && !self.stays_for_rewrite(cx)
             && !self.is_handing_over()
             && cx.now() >= self.full_disk.0.paused_until
         {
             self.make_next_offer(cx);
         }
+    }
+
+    fn stays_for_rewrite<P: Process>(&mut self, cx: &Context<'_, P>) -> bool {
+        if !self.raft.is_rewriting_log() {
+            self.full_disk.0.rewrite_offers_from = None;
+            return false;
+        }
+        let from =
+            self.full_disk.0.rewrite_offers_from.get_or_insert(cx.now() + REWRITE_OFFER_DELAY);
+        cx.now() < *from || !cx.has_rejected_write()
     }
 
     #[inline]

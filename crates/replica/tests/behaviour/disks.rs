@@ -49,6 +49,7 @@ impl Machine for Register {
 struct Host {
     replica: Routed<Register>,
     rewrite: RewriteRequest,
+    has_rejected_write: Cell<bool>,
 }
 
 #[derive(Default)]
@@ -63,6 +64,33 @@ impl StepMonitor for RewriteRequest {
     }
 }
 
+struct RejectedWrite;
+
+impl StepMonitor for RejectedWrite {
+    fn step_limit(&self) -> Duration {
+        Duration::ZERO
+    }
+    fn is_disk_full(&self) -> bool {
+        true
+    }
+    fn has_rejected_write(&self) -> bool {
+        true
+    }
+}
+
+fn step_with(
+    replica: &mut Routed<Register>,
+    input: Input<Host>,
+    monitor: &impl StepMonitor,
+    cx: &mut Context<'_, Host>,
+) {
+    let mut effects = Effects::<Host>::resume(cx.last_token());
+    let mut choices = Seeded::new(0);
+    let inner = Context::new(cx.now(), cx.wall(), &mut choices, &mut effects);
+    replica.step_within(input, &mut inner.with_monitor(monitor));
+    effects.drain().for_each(|effect| cx.forward(effect));
+}
+
 impl Process for Host {
     type Message = <Routed<Register> as Process>::Message;
     type Request = <Routed<Register> as Process>::Request;
@@ -71,14 +99,14 @@ impl Process for Host {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.rewrite.0.get() {
-            let mut effects = Effects::<Self>::resume(cx.last_token());
-            let mut choices = Seeded::new(0);
-            let inner = Context::new(cx.now(), cx.wall(), &mut choices, &mut effects);
-            self.replica.step_within(Input::Wake, &mut inner.with_monitor(&self.rewrite));
-            effects.drain().for_each(|effect| cx.forward(effect));
+            step_with(&mut self.replica, Input::Wake, &self.rewrite, cx);
             assert!(self.replica.raft().is_rewriting_log());
         }
-        self.replica.step_within(input, cx);
+        if self.has_rejected_write.get() {
+            step_with(&mut self.replica, input, &RejectedWrite, cx);
+        } else {
+            self.replica.step_within(input, cx);
+        }
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -115,7 +143,11 @@ impl Cluster {
             let raft = raft.timeouts(timeout / 5, timeout).unwrap();
             let config = Config::new(raft, Register::default()).track_health();
             let replica = Routed::recover(&config, Vec::new()).unwrap();
-            let host = Host { replica, rewrite: RewriteRequest::default() };
+            let host = Host {
+                replica,
+                rewrite: RewriteRequest::default(),
+                has_rejected_write: Cell::new(false),
+            };
             let driver = Driver::new(id, host, Effects::new(), id.0.into());
             Node { driver, latency: Duration::ZERO, pending: VecDeque::new(), is_down: false }
         };
@@ -420,4 +452,41 @@ fn full_leader_counts_no_vote_of_waiting_follower() {
         }
         assert_eq!(cluster.replica(leader).raft().term(), term);
     }
+}
+
+#[test]
+fn rejected_write_moves_leadership_only_to_healthy_majority() {
+    for (size, waiting, moves) in
+        [(3, 0, true), (3, 1, false), (3, 2, false), (5, 1, true), (5, 2, false)]
+    {
+        let mut cluster = Cluster::start(size);
+        let size = size as usize;
+        let leader = cluster.leader();
+        cluster.block_rewrite(leader);
+        cluster.nodes[leader].driver.process().has_rejected_write.set(true);
+        cluster.run(SECOND);
+        (1..=waiting).for_each(|distance| cluster.block_rewrite((leader + distance) % size));
+        cluster.run(2 * SECOND);
+
+        for second in 0..15 {
+            assert_eq!(cluster.leader() != leader, moves, "{waiting} of {size}, after {second} s");
+            assert!(cluster.serves(second % size, READ), "{waiting} of {size}, after {second} s");
+        }
+        assert_eq!(cluster.serves(cluster.leader(), WRITE), moves);
+    }
+}
+
+// The followers have room in their open segments, so they commit each no-op entry.
+#[test]
+fn blocked_leader_stays_among_full_disks() {
+    let mut cluster = Cluster::start(5);
+    let leader = cluster.leader();
+    let term = cluster.replica(leader).raft().term();
+    cluster.nodes.iter_mut().for_each(|node| node.driver.set_disk_full(true));
+    cluster.fill(leader);
+
+    for second in 0..25 {
+        assert!(cluster.serves(second % 5, READ), "after {second} s");
+    }
+    assert_eq!(cluster.replica(cluster.leader()).raft().term(), term);
 }

@@ -52,6 +52,7 @@ pub(crate) struct Progress {
     /// Histogram of fsync latencies, with upper bounds of 1 ms, 2 ms, 4 ms, and so on.
     syncs_within: [AtomicU64; SYNC_BUCKETS],
     is_disk_full: AtomicBool,
+    has_rejected_write: AtomicBool,
     has_failed: AtomicBool,
     failure: Mutex<Option<Error>>,
 }
@@ -97,6 +98,19 @@ impl Progress {
 
     pub(crate) fn is_disk_full(&self) -> bool {
         self.is_disk_full.load(Ordering::Relaxed)
+    }
+
+    /// Whether the disk is full. If so, notes that a client's write is rejected.
+    pub(crate) fn reject_write(&self) -> bool {
+        let is_full = self.is_disk_full();
+        if is_full {
+            self.has_rejected_write.store(true, Ordering::Relaxed);
+        }
+        is_full
+    }
+
+    pub(crate) fn has_rejected_write(&self) -> bool {
+        self.has_rejected_write.load(Ordering::Relaxed)
     }
 
     pub(crate) fn has_failed(&self) -> bool {
@@ -252,6 +266,7 @@ impl Shared {
     fn check_disk_space(&self, log: &mut Log) {
         let is_full = log.is_disk_full();
         if self.progress.is_disk_full.swap(is_full, Ordering::Relaxed) != is_full {
+            self.progress.has_rejected_write.fetch_and(is_full, Ordering::Relaxed);
             (self.notify)();
         }
     }

@@ -138,8 +138,8 @@ impl Handle {
         if self.shared.is_shutting_down.load(SeqCst) {
             return Err(Reason::Stopped);
         }
-        let is_disk_full = self.queue.runtime.get().is_some_and(Runtime::is_disk_full);
-        if matches!(operation, Operation::Write { .. }) && is_disk_full {
+        let is_write = matches!(operation, Operation::Write { .. });
+        if is_write && self.queue.runtime.get().is_some_and(Runtime::reject_write) {
             return Err(Reason::DiskFull);
         }
         let (request, response) = self.shared.admit(operation, budget)?;

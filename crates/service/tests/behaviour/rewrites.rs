@@ -176,3 +176,21 @@ fn foreign_file_during_loss_is_kept_and_causes_no_exit() {
     node.shutdown_blocking().unwrap();
     assert!(fs::read(source).unwrap() == foreign);
 }
+
+#[test]
+fn waiting_leader_hands_over_after_rejecting_a_write() {
+    let cluster = Cluster::new(3);
+    let config = |id| cluster.config(id).election_timeout(Duration::from_secs(1));
+    let nodes: Vec<Node<Texts>> = (0..3).map(|id| Node::start(config(id)).unwrap()).collect();
+    nodes[0].write_blocking("first".into()).unwrap();
+    let leader = nodes[0].status().leader.unwrap();
+    let [full, healthy] = [leader, (leader + 1) % 3].map(|id| &nodes[id as usize]);
+
+    block_rewrite(&cluster, leader, 0);
+    await_blocked(full);
+    full.write_blocking("rejected".into()).unwrap_err();
+
+    wait("another leader", || healthy.status().leader.is_some_and(|it| it != leader));
+    healthy.write_blocking("second".into()).unwrap();
+    assert_eq!(count(healthy), 2);
+}
