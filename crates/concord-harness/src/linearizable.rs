@@ -2,7 +2,7 @@
 //! after the run.
 
 use consistency::history::{Operation, OperationId, ProcessId, Recorder};
-use consistency::linearizable::replay;
+use consistency::linearizable::{replay, split_by_key};
 use consistency::model::{KeyValue, KvInput, KvOutput, Object, ObjectInput, ObjectOutput};
 use consistency::{History, Limits, Value, Verdict};
 use simulator::{Outcome, Violation};
@@ -155,11 +155,7 @@ fn holds_in_order(model: &Object, history: &[KvOperation], writes: &[OperationId
 
 fn search(model: &Object, history: &[KvOperation]) -> Verdict<Option<Value>> {
     let limits = Limits { entries_max: ENTRIES_MAX, ..Limits::default() };
-    let mut polls = 0;
-    model.check_linearizable(history, &limits, &mut || {
-        polls += 1;
-        polls < POLLS_MAX
-    })
+    Object::check_with_budget(&split_by_key(model, history), &limits, POLLS_MAX)
 }
 
 #[cfg(test)]

@@ -87,6 +87,16 @@ impl Object {
         check_linearizable(self, history, limits, keep_going)
     }
 
+    /// `Keys::check_with_budget` for this type.
+    #[doc(hidden)]
+    pub fn check_with_budget(
+        keys: &Keys<'_, Self>,
+        limits: &Limits,
+        polls_max: u64,
+    ) -> Verdict<Option<Value>> {
+        keys.check_with_budget(limits, polls_max)
+    }
+
     /// [`Keys::check`] for this type: decides one key, so that threads can share the keys of a
     /// history.
     ///

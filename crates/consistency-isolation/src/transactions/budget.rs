@@ -69,6 +69,10 @@ impl<'a> Budget<'a> {
         if (self.keep_going)() { Ok(()) } else { Err(Stop::Unknown(UnknownReason::Interrupted)) }
     }
 
+    pub(super) const fn bytes_max(&self) -> usize {
+        self.bytes_max
+    }
+
     /// Rejects an allocation above the memory bound.
     pub(super) const fn check_memory(&self, bytes: usize) -> Result<(), Stop> {
         if bytes > self.bytes_max {

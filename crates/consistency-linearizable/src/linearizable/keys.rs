@@ -348,4 +348,11 @@ impl<M: Model> Keys<'_, M> {
     ) -> Checked<M::Key> {
         rounds::check_all(self, limits, keep_going)
     }
+
+    /// Checks the keys in order, within `polls_max` polls. If that is too few, it checks them in rounds,
+    /// with a new budget.
+    #[doc(hidden)]
+    pub fn check_with_budget(&self, limits: &Limits, polls_max: u64) -> Verdict<M::Key> {
+        rounds::check_with_budget(self, limits, polls_max)
+    }
 }

@@ -44,6 +44,26 @@ pub(super) fn check_all<M: Model>(
     Checked::combine(results.into_iter().flatten())
 }
 
+/// Rounds divide a budget among all hard keys, so they can miss a violation that the first key would
+/// show with the whole budget. A caller with a fixed budget therefore gets both strategies.
+pub(super) fn check_with_budget<M: Model>(
+    keys: &Keys<'_, M>,
+    limits: &Limits,
+    polls_max: u64,
+) -> Verdict<M::Key> {
+    let mut polls = 1..polls_max;
+    let in_order =
+        (0..keys.len()).map(|index| keys.check(index, limits, &mut || polls.next().is_some()));
+    let verdict = Checked::combine(in_order).verdict;
+    if keys.len() == 1 || !polls.is_empty() || !matches!(verdict, Verdict::Unknown { .. }) {
+        return verdict;
+    }
+
+    let repeated = polls_max.saturating_mul(GROWTH).div_ceil(GROWTH - 1);
+    let mut polls = 1..polls_max.saturating_add(repeated);
+    check_all(keys, limits, &mut || polls.next().is_some()).verdict
+}
+
 /// Checks one key. Returns `None` if it needs more than `polls_max` calls of `keep_going`.
 fn check_within<M: Model>(
     keys: &Keys<'_, M>,

@@ -77,3 +77,18 @@ fn single_key_is_searched_once() {
     assert!(alone.start > 4_096, "the key needs more than one round: {alone:?}");
     assert_eq!(in_rounds, alone);
 }
+
+#[test]
+fn fixed_budget_finds_violation_before_or_after_hard_keys() {
+    let limits = Limits { shrink_steps_max: 0, ..Limits::default() };
+    let mut before = violated('A', 9);
+    let mut alone = 1..u64::MAX;
+    split_by_key(&Hashes, &before).check(0, &limits, &mut || alone.next().is_some());
+    before.extend(('a'..='z').flat_map(|key| violated(key, 14)));
+    let after = [violated('a', 14), violated('b', 1)].concat();
+
+    for (history, polls_max, key) in [(before, alone.start, 'A'), (after, 2_000, 'b')] {
+        let verdict = split_by_key(&Hashes, &history).check_with_budget(&limits, polls_max);
+        assert!(matches!(&verdict, Verdict::Violated(it) if it.key == key), "{verdict:?}");
+    }
+}

@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 
 use consistency_linearizable::{
-    Completion, Limits, Model, Operation, OperationId, Verdict, check_linearizable, replay,
+    Completion, Limits, Model, Operation, OperationId, Verdict, replay, split_by_key,
 };
 
 use super::rejections;
@@ -15,16 +15,10 @@ use crate::timeline::Deferred;
 use crate::{Outcome, Violation};
 
 /// The checker's budget for a seed, in polls of its callback (one per 64 steps of the model). It is
-/// a count and not a timeout, so that the verdict does not depend on the machine.
-const POLLS_MAX: u64 = 50_000;
+/// a count and not a timeout, so that the verdict does not depend on the machine. A history of
+/// several keys that exhausts it gets a second check, in rounds.
+pub(super) const POLLS_MAX: u64 = 50_000;
 pub(super) const CHECKER_STEPS_MAX: u64 = POLLS_MAX * 64;
-
-/// The budget for this history. Several keys are checked in rounds, which repeat up to 8/7 of the work.
-pub(super) fn polls_max<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> u64 {
-    let mut keys = history.iter().map(|operation| model.key(&operation.input));
-    let has_several = keys.next().is_some_and(|first| keys.any(|key| key != first));
-    if has_several { (POLLS_MAX * 15).div_ceil(7) } else { POLLS_MAX }
-}
 
 /// A run after all its checks.
 pub(super) struct CheckedRun {
@@ -141,14 +135,7 @@ fn check_history<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
 ) -> Result<Option<Vec<usize>>, String> {
-    let polls_max = polls_max(model, history);
-    let mut polls = 0;
-    let verdict = check_linearizable(model, history, &Limits::default(), &mut || {
-        polls += 1;
-        polls < polls_max
-    });
-
-    match verdict {
+    match split_by_key(model, history).check_with_budget(&Limits::default(), POLLS_MAX) {
         Verdict::Holds(order) => match replay(model, history, &order) {
             Ok(()) => Ok(None),
             Err(error) => Err(format!("the checker's witness does not replay: {error}")),

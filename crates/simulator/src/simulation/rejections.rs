@@ -2,7 +2,7 @@
 
 use consistency_linearizable::{Completion, Limits, Model, Operation, Verdict, check_linearizable};
 
-use super::history::polls_max;
+use super::history::POLLS_MAX;
 
 /// Returns the indexes of rejected operations that make the history linearizable up to the position
 /// `end`, if they took effect. All checks share the budget of one; within it, each index is needed.
@@ -62,4 +62,11 @@ pub(super) fn explaining<M: Model>(
         }
     }
     needed
+}
+
+/// The budget for this history. Several keys are checked in rounds, which repeat up to 8/7 of the work.
+fn polls_max<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> u64 {
+    let mut keys = history.iter().map(|operation| model.key(&operation.input));
+    let has_several = keys.next().is_some_and(|first| keys.any(|key| key != first));
+    if has_several { (POLLS_MAX * 15).div_ceil(7) } else { POLLS_MAX }
 }

@@ -109,12 +109,14 @@ impl Visibility<'_> {
         for chain in 0..chains_count {
             lists.iter_mut().for_each(Vec::clear);
             let mut end = 0;
+            let mut chain_end = INITIAL;
             for ((position, commit), own_chain) in self.order.iter().zip(&chain_of) {
                 let start = end;
                 let mut past = *known.at(commit.previous)?;
                 while let Some(read) = self.reads.get(end).filter(|read| read.reader == position) {
                     past = past.max(*known.at(read.source)?);
-                    if read.elements > 0 {
+                    // A list adds nothing beyond its last writer, or beyond the chain so far.
+                    if past < chain_end && past < read.source && read.elements > 0 {
                         let maxima = lists.at_mut(read.key as usize)?;
                         past = past.max(self.past_of_list(read, &known, maxima)?);
                     }
@@ -134,7 +136,12 @@ impl Visibility<'_> {
                         self.require(read, *writer)?;
                     }
                 }
-                *known.at_mut(position)? = if *own_chain == chain { position } else { past };
+
+                if *own_chain == chain {
+                    chain_end = position;
+                    past = position;
+                }
+                *known.at_mut(position)? = past;
             }
         }
         Ok(())

@@ -37,7 +37,7 @@ use crate::transactions::{TransactionOutcome, Transactions};
 
 /// The maximum number of counters in one pass: 64 MiB.
 const COUNTERS_MAX: usize = 1 << 24;
-/// The minimum number of columns in one pass.
+/// The minimum number of columns in one pass, unless they exceed the memory bound.
 const COLUMNS_MIN: usize = 16;
 
 /// Derives the forced edges. `order` must list the included transactions in a topological order of
@@ -57,6 +57,7 @@ pub(super) fn causal(
         .unwrap_or(0)
         .max(COLUMNS_MIN)
         .min(chains.count as usize)
+        .min(budget.bytes_max() / size_of::<u32>() / clocks_count.max(1))
         .max(1);
     budget.check_memory(clocks_count.saturating_mul(width).saturating_mul(4))?;
 

@@ -106,3 +106,14 @@ fn memory_limit_is_reported() {
     let found = transactions::anomalies(&history(&lines), &limits, &mut || true);
     assert_eq!(found.unknown, Some(UnknownReason::MemoryBound));
 }
+
+#[test]
+fn causal_check_narrows_its_passes_to_the_memory_limit() {
+    // Whole clocks would take 4 MB.
+    let lines: Vec<String> = (0..1_000).map(|number| format!("w x {number}")).collect();
+    let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
+    let limits = Limits { bytes_max: 1 << 20, ..Limits::default() };
+    let level = consistency::Consistency::CausalTransactions;
+    let judgement = transactions::check(&history(&lines), level, &limits, &mut || true);
+    assert!(judgement.holds(), "{judgement:?}");
+}
