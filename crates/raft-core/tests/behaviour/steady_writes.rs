@@ -182,6 +182,12 @@ fn losses_waste_no_wide_windows() {
 fn unanswered_transfer_retains_at_most_one_snapshot() {
     let mut net = after_outage(STATE_ROWS + 10);
     net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
+
+    // In a new term, the follower owes no acknowledgement, so its transfer gets the whole timeout.
+    net.stop(LEADER);
+    net.restart(LEADER).unwrap();
+    net.run_for(Duration::from_secs(1));
+
     let retained = write(&mut net, 4 * STATE_ROWS, 80);
     assert!(retained <= STATE_ROWS + KEPT_ROWS, "{retained} entries");
 }

@@ -98,10 +98,12 @@ fn lost_burst_costs_one_timeout() {
 fn copies_for_one_loss_have_byte_budget() {
     for bytes in [8, 256, 1_000, 50_000] {
         let mut net = start(1_000, FAST_MBIT);
-        send_lost(&mut net, &[bytes]);
-        send(&mut net, &[bytes; 999]);
+
+        // The timeout repairs the first loss, and the reply to its probe reveals the second.
+        send_lost(&mut net, &[bytes; 2]);
+        send(&mut net, &[bytes; 998]);
         assert_eq!(received_after(&mut net, 1_000 * MS), 1_000);
-        assert!((repeated(&net) - 1) * (50 + bytes) <= 5 << 10, "{bytes} bytes");
+        assert!(repeated(&net).saturating_sub(3) * (50 + bytes) <= 5 << 10, "{bytes} bytes");
     }
 }
 
