@@ -113,7 +113,7 @@ fn causal_check_narrows_its_passes_to_the_memory_limit() {
     let lines: Vec<String> = (0..1_000).map(|number| format!("w x {number}")).collect();
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let limits = Limits { bytes_max: 1 << 20, ..Limits::default() };
-    let level = consistency::Consistency::CausalTransactions;
+    let level = Consistency::CausalTransactions;
     let judgement = transactions::check(&history(&lines), level, &limits, &mut || true);
     assert!(judgement.holds(), "{judgement:?}");
 }
