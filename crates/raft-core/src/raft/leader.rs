@@ -163,23 +163,32 @@ impl<T: Command> Raft<T> {
             self.expire_congestion(now);
         }
 
-        // No node could take over from a sole voter, and it can still serve reads.
-        let must_yield = self.is_disk_stalled(cx) && self.successor(None, now).is_some();
-
-        // Followers that cannot commit without a full leader cannot elect without its vote either.
-        let is_irreplaceable = cx.is_disk_full() && self.commit < self.log.last().index;
-        let must_yield = must_yield && !is_irreplaceable;
-
-        // No write waits behind a check of the followers, whose disks may be full too.
-        let must_yield = must_yield && !(cx.is_disk_full() && self.has_only_no_ops_pending());
-        let must_yield =
-            must_yield && (!self.is_rewriting_log() || self.confirm_followers_write(cx));
-        if must_yield {
+        if self.must_yield_for_disk(cx) {
             return Err(StepDownCause::DiskStalled);
         }
 
         let has_quorum = self.is_quorum_active(self.check_quorum_time(cx.caught_up_to()));
         if has_quorum { Ok(()) } else { Err(StepDownCause::QuorumLost) }
+    }
+
+    /// Whether the disk has stalled, and another node could lead instead. Otherwise this node
+    /// stays, and serves reads. May append a no-op entry to check the followers' disks.
+    fn must_yield_for_disk(&mut self, cx: &mut Context<'_, Self>) -> bool {
+        if !self.is_disk_stalled(cx) || self.successor(None, cx.now()).is_none() {
+            return false;
+        }
+
+        // Followers that cannot commit without a full leader cannot elect without its vote either.
+        if cx.is_disk_full() && self.commit < self.log.last().index {
+            return false;
+        }
+
+        // No write waits behind a check of the followers, whose disks may be full too.
+        if cx.is_disk_full() && self.has_only_no_ops_pending() {
+            return false;
+        }
+
+        !self.is_rewriting_log() || self.confirm_followers_write(cx)
     }
 
     /// Whether a write quorum, including this node, responded within the last election timeout.

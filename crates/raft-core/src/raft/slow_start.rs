@@ -35,6 +35,8 @@ pub(super) struct SlowStart {
 
 impl SlowStart {
     pub(super) const INITIAL: Self = Self { window: 1, is_late: false, log_end: None };
+    /// A larger window wastes more after a loss. A smaller one slows the recovery on a link that
+    /// only reorders, where gaps are frequent.
     pub(super) const AFTER_GAP: Self = Self { window: 10, ..Self::INITIAL };
 
     /// Notes that a message was lost or overtaken.
