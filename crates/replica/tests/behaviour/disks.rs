@@ -456,11 +456,11 @@ fn full_leader_counts_no_vote_of_waiting_follower() {
 
 #[test]
 fn rejected_write_moves_leadership_only_to_healthy_majority() {
-    for (size, waiting, moves) in
-        [(3, 0, true), (3, 1, false), (3, 2, false), (5, 1, true), (5, 2, false)]
-    {
-        let mut cluster = Cluster::start(size);
-        let size = size as usize;
+    for (size, waiting) in (1..=5).flat_map(|size| (0..size).map(move |waiting| (size, waiting))) {
+        let healthy = size - 1 - waiting;
+        let moves = 2 * healthy > size;
+
+        let mut cluster = Cluster::start(size as u32);
         let leader = cluster.leader();
         cluster.block_rewrite(leader);
         cluster.nodes[leader].driver.process().has_rejected_write.set(true);
@@ -474,6 +474,27 @@ fn rejected_write_moves_leadership_only_to_healthy_majority() {
         }
         assert_eq!(cluster.serves(cluster.leader(), WRITE), moves);
     }
+}
+
+#[test]
+fn silent_follower_delays_handover_until_it_returns() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    let follower = (leader + 1) % 3;
+    cluster.block_rewrite(leader);
+    cluster.nodes[leader].driver.process().has_rejected_write.set(true);
+    cluster.run(SECOND);
+    cluster.nodes[follower].is_down = true;
+
+    for second in 0..15 {
+        assert!(cluster.serves(leader, READ), "after {second} s");
+    }
+    assert_eq!(cluster.leader(), leader);
+
+    cluster.nodes[follower].is_down = false;
+    cluster.run(2 * SECOND);
+    assert_ne!(cluster.leader(), leader);
+    assert!(cluster.serves(cluster.leader(), WRITE));
 }
 
 // The followers have room in their open segments, so they commit each no-op entry.
