@@ -44,10 +44,14 @@ enum Allocator {
 }
 
 impl Allocator {
-    const fn feature(self) -> Option<&'static str> {
+    const fn cargo_flags(self) -> &'static [&'static str] {
         match self {
-            Self::System => None,
-            Self::Counting => Some("--features=counted"),
+            Self::System => &[],
+            // The profile `bench` optimizes only the dependencies that it names.
+            Self::Counting => &[
+                "--features=counted",
+                "--config=profile.bench.package.allocation-counter.opt-level=3",
+            ],
         }
     }
 }
@@ -187,7 +191,7 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args, allocator: Allocato
         _ => command.args(["--features", "peers"]),
     };
 
-    command.args(allocator.feature()).args(["--bin", name, "--"]);
+    command.args(allocator.cargo_flags()).args(["--bin", name, "--"]);
     command.args(args.quick.then_some("--quick"));
     command.args(args.json.then_some("--json"));
     command.args((args.targets && WITH_TARGETS.contains(&name)).then_some("--targets"));
@@ -221,7 +225,7 @@ fn build_madsim(
     allocator: Allocator,
 ) -> Result<PathBuf, String> {
     let mut command = workspace.cargo(&["build", "--profile", "measured", "--package", "benches"]);
-    command.args(["--features", "suite", "--bin", name]).args(allocator.feature());
+    command.args(["--features", "suite", "--bin", name]).args(allocator.cargo_flags());
     let target = enable_cfg(workspace, &mut command, "madsim");
     if !shell::show(command)? {
         return Err(format!("{name} does not build"));

@@ -2,7 +2,7 @@
 
 use std::env;
 use std::ffi::OsStr;
-use std::io::{self, PipeReader, Read};
+use std::io::{self, BufRead, BufReader, PipeReader, Read};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread::{self, JoinHandle};
@@ -184,6 +184,21 @@ pub(crate) fn stdout(mut command: Command) -> Result<(ExitStatus, String), Strin
         .output()
         .map_err(|error| format!("cannot run `{line}`: {error}"))?;
     Ok((output.status, String::from_utf8_lossy(&output.stdout).into_owned()))
+}
+
+/// Runs `command`, and passes on each line of its standard output as it arrives.
+pub(crate) fn for_each_line(
+    mut command: Command,
+    mut handle: impl FnMut(&str),
+) -> Result<ExitStatus, String> {
+    let line = line(&command);
+    let failed = |error: io::Error| format!("cannot run `{line}`: {error}");
+    let mut child = command.stdout(Stdio::piped()).spawn().map_err(failed)?;
+
+    let read = child.stdout.take().map_or(Ok(()), |output| {
+        BufReader::new(output).lines().try_for_each(|line| line.map(|line| handle(&line)))
+    });
+    read.and(child.wait()).map_err(failed)
 }
 
 /// Whether `command` starts and succeeds. Used to detect installed tools.

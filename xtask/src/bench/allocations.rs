@@ -7,22 +7,37 @@ use serde_json::Value;
 
 use crate::{TaskResult, shell};
 
-/// Runs both builds, and prints the rows of the first with the counts of the second.
+/// Runs both builds, and prints each timed row with its counts. The timed run comes last, so that
+/// its rows appear as they are measured, and its plot replaces the other.
 pub(super) fn print_rows(timed: Command, counted: Command) -> TaskResult {
-    let (status, output) = shell::stdout(timed)?;
-    let Some(mut rows) = rows_of(&output).filter(|_| status.success()) else {
-        print!("{output}");
+    report_rows(timed, counted, |line| println!("{line}"))
+}
+
+fn report_rows(timed: Command, counted: Command, mut report: impl FnMut(&str)) -> TaskResult {
+    eprintln!("     counting allocations in a first run, whose times are discarded");
+    let (status, output) = shell::stdout(counted)?;
+    let Some(counts) = rows_of(&output).filter(|counts| !counts.is_empty()) else {
+        output.lines().for_each(report);
         return Ok(status.success());
     };
 
-    eprintln!("     counting allocations in a second run, whose times are discarded");
-    let counts = rows_of(&shell::stdout(counted)?.1).filter(|counts| counts.len() == rows.len());
+    let mut counts = counts.iter();
+    let mut has_all_counts = true;
+    let status = shell::for_each_line(timed, |line| {
+        let Ok(mut row) = serde_json::from_str::<Value>(line) else {
+            return report(line);
+        };
+        match counts.next().filter(|counts| counts["case"] == row["case"]) {
+            Some(counts) => fill_nulls(&mut row, counts),
+            None => has_all_counts = false,
+        }
+        report(&row.to_string());
+    })?;
 
-    for (row, counts) in rows.iter_mut().zip(counts.iter().flatten()) {
-        fill_nulls(row, counts);
+    if status.success() && !has_all_counts {
+        return Err("the first run failed, or has other rows".to_owned());
     }
-    rows.iter().for_each(|row| println!("{row}"));
-    counts.map(|_| true).ok_or_else(|| "the second run failed, or has other rows".to_owned())
+    Ok(status.success())
 }
 
 /// `None` if the output is something else, such as the help text.
@@ -51,5 +66,34 @@ mod tests {
         let mut row = json!({"ns": 1, "bar": null, "cost": {"cpu_ns": 1, "bytes": null}});
         fill_nulls(&mut row, &json!({"ns": 2, "bar": null, "cost": {"cpu_ns": 2, "bytes": 8}}));
         assert_eq!(row, json!({"ns": 1, "bar": null, "cost": {"cpu_ns": 1, "bytes": 8}}));
+    }
+
+    #[cfg(unix)]
+    fn script(text: &str) -> Command {
+        let mut command = Command::new("sh");
+        command.args(["-c", text]);
+        command
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn interrupted_run_keeps_complete_rows() {
+        let timed = script(r#"echo '{"bytes":null,"ns":1}'; exit 130"#);
+        let counted = script(r#"echo '{"bytes":8,"ns":2}'; echo '{"bytes":9,"ns":3}'"#);
+
+        let mut rows = Vec::new();
+        assert_eq!(report_rows(timed, counted, |row| rows.push(row.to_owned())), Ok(false));
+        assert_eq!(rows, [r#"{"bytes":8,"ns":1}"#]);
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn counts_of_another_case_are_rejected() {
+        let timed = script(r#"echo '{"bytes":null,"case":"a"}'"#);
+        let counted = script(r#"echo '{"bytes":8,"case":"b"}'"#);
+
+        let mut rows = Vec::new();
+        assert!(report_rows(timed, counted, |row| rows.push(row.to_owned())).is_err());
+        assert_eq!(rows, [r#"{"bytes":null,"case":"a"}"#]);
     }
 }
