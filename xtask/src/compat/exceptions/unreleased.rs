@@ -15,6 +15,11 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
         locations: &["behaviour::exercises::textbook_history_states_its_assumptions"],
     },
     Change {
+        package: "concord",
+        reason: "`--format-help` prints a guide, which was rewritten; the format is unchanged",
+        locations: &["processes::plan::examples::format_help_covers_every_section"],
+    },
+    Change {
         package: "consistency",
         reason: "a step without a client continues its row, and is no longer a mistake",
         locations: &["behaviour::formats::textbook::mistake_gets_its_line_and_column"],
