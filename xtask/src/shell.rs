@@ -186,19 +186,29 @@ pub(crate) fn stdout(mut command: Command) -> Result<(ExitStatus, String), Strin
     Ok((output.status, String::from_utf8_lossy(&output.stdout).into_owned()))
 }
 
-/// Runs `command`, and passes on each line of its standard output as it arrives.
+/// Runs `command`, and passes on each line of its standard output as it arrives. If `handle` fails,
+/// the command's pipe is closed. A broken pipe is no error: the command decides how it ends.
 pub(crate) fn for_each_line(
     mut command: Command,
-    mut handle: impl FnMut(&str),
+    mut handle: impl FnMut(&str) -> io::Result<()>,
 ) -> Result<ExitStatus, String> {
     let line = line(&command);
     let failed = |error: io::Error| format!("cannot run `{line}`: {error}");
     let mut child = command.stdout(Stdio::piped()).spawn().map_err(failed)?;
 
     let read = child.stdout.take().map_or(Ok(()), |output| {
-        BufReader::new(output).lines().try_for_each(|line| line.map(|line| handle(&line)))
+        BufReader::new(output).lines().try_for_each(|line| handle(&line?))
     });
-    read.and(child.wait()).map_err(failed)
+    let status = child.wait();
+    ignore_broken_pipe(read).and(status).map_err(failed)
+}
+
+/// A reader such as `head` may leave before the output ends.
+pub(crate) fn ignore_broken_pipe(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        other => other,
+    }
 }
 
 /// Whether `command` starts and succeeds. Used to detect installed tools.

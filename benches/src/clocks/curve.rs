@@ -129,6 +129,9 @@ fn cells(peer: &str, time_width: usize, time: &str, ratio: &str) -> String {
     format!(" {time:>time_width$} {ratio:>ratio_width$}")
 }
 
+/// The environment variable that `xtask` sets for a run whose times it discards.
+const NO_PLOT: &str = "CONCORD_BENCH_NO_PLOT";
+
 /// The SVG file of a curve.
 #[derive(Debug)]
 pub struct Plot {
@@ -148,12 +151,17 @@ impl Plot {
         Ok(Self { path: path.to_owned(), file: file.map_err(|why| write_error(path, &why))? })
     }
 
-    /// Replaces the content of the file with the plot of `curve`.
+    /// Replaces the content of the file with the plot of `curve`, unless `CONCORD_BENCH_NO_PLOT`
+    /// is set.
     ///
     /// # Errors
     ///
     /// [`Error::Output`].
     pub fn draw(&self, curve: &Curve) -> Result<(), Error> {
+        if std::env::var_os(NO_PLOT).is_some() {
+            return Ok(());
+        }
+
         let picture = Picture {
             title: "A merge of two clocks, half of the entries changing",
             subtitle: &format!(

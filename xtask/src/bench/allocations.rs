@@ -1,37 +1,50 @@
 //! JSON rows with both times and allocations. A counting allocator distorts the times, so each comes
 //! from a build of its own.
 
+use std::io::{self, Write as _};
 use std::process::Command;
 
 use serde_json::Value;
 
 use crate::{TaskResult, shell};
 
+/// The environment variable that keeps a benchmark from drawing its plot.
+const NO_PLOT: &str = "CONCORD_BENCH_NO_PLOT";
+
+/// The fields of a row that describe its target.
+const TARGET_FIELDS: [&str; 3] = ["bar", "met", "figure"];
+
 /// Runs both builds, and prints each timed row with its counts. The timed run comes last, so that
-/// its rows appear as they are measured, and its plot replaces the other.
-pub(super) fn print_rows(timed: Command, counted: Command) -> TaskResult {
-    report_rows(timed, counted, |line| println!("{line}"))
+/// its rows appear as they are measured.
+pub(super) fn print_rows(timed: Command, mut counted: Command) -> TaskResult {
+    counted.env(NO_PLOT, "1");
+    report_rows(timed, counted, |line| writeln!(io::stdout(), "{line}"))
 }
 
-fn report_rows(timed: Command, counted: Command, mut report: impl FnMut(&str)) -> TaskResult {
+fn report_rows(
+    timed: Command,
+    counted: Command,
+    mut report: impl FnMut(&str) -> io::Result<()>,
+) -> TaskResult {
     eprintln!("     counting allocations in a first run, whose times are discarded");
     let (status, output) = shell::stdout(counted)?;
     let Some(counts) = rows_of(&output).filter(|counts| !counts.is_empty()) else {
-        output.lines().for_each(report);
+        shell::ignore_broken_pipe(output.lines().try_for_each(report))
+            .map_err(|error| format!("cannot write the output: {error}"))?;
         return Ok(status.success());
     };
 
-    let mut counts = counts.iter();
+    let mut counts = counts.into_iter();
     let mut has_all_counts = true;
     let status = shell::for_each_line(timed, |line| {
         let Ok(mut row) = serde_json::from_str::<Value>(line) else {
             return report(line);
         };
         match counts.next().filter(|counts| counts["case"] == row["case"]) {
-            Some(counts) => fill_nulls(&mut row, counts),
+            Some(counts) => add_counts(&mut row, counts),
             None => has_all_counts = false,
         }
-        report(&row.to_string());
+        report(&row.to_string())
     })?;
 
     if status.success() && !has_all_counts {
@@ -43,6 +56,17 @@ fn report_rows(timed: Command, counted: Command, mut report: impl FnMut(&str)) -
 /// `None` if the output is something else, such as the help text.
 fn rows_of(output: &str) -> Option<Vec<Value>> {
     output.lines().map(|line| serde_json::from_str(line).ok()).collect()
+}
+
+/// A target for allocations has no peer. Any other depends on the times, even in its choice of the
+/// fastest peer, so it must not come from the counting run.
+fn add_counts(row: &mut Value, mut counts: Value) {
+    if !row["peer"].is_null()
+        && let Some(fields) = counts.as_object_mut()
+    {
+        fields.retain(|name, _| !TARGET_FIELDS.contains(&name.as_str()));
+    }
+    fill_nulls(row, &counts);
 }
 
 fn fill_nulls(value: &mut Value, source: &Value) {
@@ -68,6 +92,33 @@ mod tests {
         assert_eq!(row, json!({"ns": 1, "bar": null, "cost": {"cpu_ns": 1, "bytes": 8}}));
     }
 
+    #[test]
+    fn only_targets_without_a_peer_are_added() {
+        for (peer, met) in [(json!(null), json!(true)), (json!("vclock"), json!(null))] {
+            let mut row = json!({"peer": peer, "met": null, "allocations": null});
+            add_counts(&mut row, json!({"peer": peer, "met": true, "allocations": 0}));
+            assert_eq!(row, json!({"peer": peer, "met": met, "allocations": 0}));
+        }
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn only_a_closed_output_is_no_error() {
+        let run = |kind: io::ErrorKind| {
+            report_rows(script("echo {}"), script("echo {}"), |_| Err(kind.into()))
+        };
+        assert_eq!(run(io::ErrorKind::BrokenPipe), Ok(true));
+        assert!(run(io::ErrorKind::StorageFull).is_err());
+    }
+
+    #[cfg(unix)]
+    fn collect_into(rows: &mut Vec<String>) -> impl FnMut(&str) -> io::Result<()> {
+        |row| {
+            rows.push(row.to_owned());
+            Ok(())
+        }
+    }
+
     #[cfg(unix)]
     fn script(text: &str) -> Command {
         let mut command = Command::new("sh");
@@ -82,7 +133,7 @@ mod tests {
         let counted = script(r#"echo '{"bytes":8,"ns":2}'; echo '{"bytes":9,"ns":3}'"#);
 
         let mut rows = Vec::new();
-        assert_eq!(report_rows(timed, counted, |row| rows.push(row.to_owned())), Ok(false));
+        assert_eq!(report_rows(timed, counted, collect_into(&mut rows)), Ok(false));
         assert_eq!(rows, [r#"{"bytes":8,"ns":1}"#]);
     }
 
@@ -93,7 +144,7 @@ mod tests {
         let counted = script(r#"echo '{"bytes":8,"case":"b"}'"#);
 
         let mut rows = Vec::new();
-        assert!(report_rows(timed, counted, |row| rows.push(row.to_owned())).is_err());
+        assert!(report_rows(timed, counted, collect_into(&mut rows)).is_err());
         assert_eq!(rows, [r#"{"bytes":null,"case":"a"}"#]);
     }
 }
