@@ -237,6 +237,18 @@ mod tests {
     }
 
     #[test]
+    fn wrong_count_is_an_error() {
+        // Without chapters, only a count can reject the run.
+        let play = |counts| Script { chapters: &[], counts, ..raft::ELECTION }.play(1);
+        assert!(play(&[("no such event", 0)]).is_ok());
+
+        for counts in [&[("no such event", 1)], &[("is the leader", 0)]] {
+            let error = play(counts).expect_err("a wrong count");
+            assert!(error.to_string().contains(counts[0].0), "{error}");
+        }
+    }
+
+    #[test]
     fn unmatched_chapter_is_an_error() {
         const CHAPTERS: &[Chapter] = &[
             Chapter {
@@ -251,7 +263,10 @@ mod tests {
                 text: "",
             },
         ];
-        let error = Script { chapters: CHAPTERS, ..raft::ELECTION }.play(1).expect_err("no event");
+
+        // Without counts, only the chapter can reject the run.
+        let script = Script { chapters: CHAPTERS, counts: &[], ..raft::ELECTION };
+        let error = script.play(1).expect_err("no event");
         assert!(error.to_string().contains("the chapter \"Too early\""), "{error}");
     }
 }
