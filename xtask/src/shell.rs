@@ -200,7 +200,9 @@ pub(crate) fn for_each_line(
         BufReader::new(output).lines().try_for_each(|line| handle(&line?))
     });
     let status = child.wait();
-    ignore_broken_pipe(read).and(status).map_err(failed)
+    ignore_broken_pipe(read)
+        .map_err(|error| format!("cannot forward the output of `{line}`: {error}"))?;
+    status.map_err(failed)
 }
 
 /// A reader such as `head` may leave before the output ends.

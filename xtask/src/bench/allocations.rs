@@ -94,10 +94,12 @@ mod tests {
 
     #[test]
     fn only_targets_without_a_peer_are_added() {
-        for (peer, met) in [(json!(null), json!(true)), (json!("vclock"), json!(null))] {
-            let mut row = json!({"peer": peer, "met": null, "allocations": null});
-            add_counts(&mut row, json!({"peer": peer, "met": true, "allocations": 0}));
-            assert_eq!(row, json!({"peer": peer, "met": met, "allocations": 0}));
+        for (peer, added) in [(json!(null), json!(true)), (json!("vclock"), json!(null))] {
+            for field in ["bar", "met", "figure"] {
+                let mut row = json!({"peer": peer, field: null, "allocations": null});
+                add_counts(&mut row, json!({"peer": peer, field: true, "allocations": 0}));
+                assert_eq!(row, json!({"peer": peer, field: added, "allocations": 0}));
+            }
         }
     }
 
@@ -108,7 +110,7 @@ mod tests {
             report_rows(script("echo {}"), script("echo {}"), |_| Err(kind.into()))
         };
         assert_eq!(run(io::ErrorKind::BrokenPipe), Ok(true));
-        assert!(run(io::ErrorKind::StorageFull).is_err());
+        assert!(run(io::ErrorKind::StorageFull).is_err_and(|error| error.contains("the output")));
     }
 
     #[cfg(unix)]
