@@ -54,7 +54,7 @@ jobs:
       - name: The public API of the newest release
         # `--workspace` skips unpublished crates, so this names each crate of the release.
         run: |
-          release=c9f0aa9c
+          release=a37248af
           git ls-tree -d --format='--package=%(path)' "$release:crates" |
             xargs cargo semver-checks --baseline-rev "$release" --all-features
 
@@ -65,7 +65,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95", "82da3aaf", "01e0c4d9", "c9f0aa9c"]
+        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95", "82da3aaf", "01e0c4d9", "c9f0aa9c", "a37248af"]
     steps:
       - uses: actions/checkout@v4
         with:
