@@ -129,6 +129,13 @@ impl<'de> Input<'de> {
         T::decode(&mut self.decoder)
     }
 
+    /// Reads a length prefix. On a 32-bit target, bincode would truncate it to a `usize`.
+    #[inline]
+    fn length(&mut self) -> Result<usize, DecodeError> {
+        let length: u64 = self.number()?;
+        usize::try_from(length).map_err(|_| DecodeError::OutsideUsizeRange(length))
+    }
+
     fn borrow<T: BorrowDecode<'de, ()>>(&mut self) -> Result<T, DecodeError> {
         T::borrow_decode(&mut self.decoder)
     }
@@ -155,7 +162,7 @@ impl<'a, 'de> Value<'a, 'de> {
 
     /// Reads a sequence or map with an untrusted length prefix.
     fn elements(self) -> Result<Elements<'a, 'de>, DecodeError> {
-        let count = self.input.number()?;
+        let count = self.input.length()?;
         let hint = self.input.left().min(count);
         Ok(Elements { value: self.descend()?, count, hint, has_length_prefix: true })
     }

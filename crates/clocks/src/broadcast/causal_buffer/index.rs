@@ -129,10 +129,10 @@ mod tests {
         for slots in [1, 2, 3, 255, 256, 257, 4096, 40_000, VectorClock::SLOTS_MAX] {
             for messages_max in [0, 1, 1000, u32::MAX] {
                 let entries = Index::new(slots, messages_max).near.len();
-                let messages = messages_max as usize;
+                let items = slots.saturating_add(messages_max as usize);
                 assert!(entries <= Index::ENTRIES_MAX, "{slots} slots: {entries}");
                 assert!(entries >= Index::WINDOW_MIN * slots);
-                assert!(entries <= Index::WINDOW_MIN * (slots + messages), "{slots}");
+                assert!(entries <= items.saturating_mul(Index::WINDOW_MIN), "{slots}");
             }
         }
     }
