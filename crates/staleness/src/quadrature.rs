@@ -422,12 +422,10 @@ impl Piece {
     fn at(&self, x: f64) -> f64 {
         let y = (x - self.center) / self.half;
         let y2 = y * y;
-        let pairs = self.powers.chunks_exact(2).rev();
+        let pairs = self.powers.as_chunks().0.iter().rev();
         // Even and odd powers are summed in two independent chains.
-        let (even, odd) = pairs.fold((0.0, 0.0), |(even, odd), pair| match pair {
-            [a, b] => (even * y2 + a, odd * y2 + b),
-            _ => (even, odd),
-        });
+        let (even, odd) =
+            pairs.fold((0.0, 0.0), |(even, odd), [a, b]| (even * y2 + a, odd * y2 + b));
         even + y * odd
     }
 

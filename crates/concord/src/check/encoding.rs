@@ -24,8 +24,8 @@ impl Utf16 {
             _ => {}
         }
         // In UTF-16, every other byte of ASCII text is zero.
-        let pairs = head.get(..64).unwrap_or(head).chunks_exact(2);
-        let are_all = |is: fn(&[u8]) -> bool| pairs.len() > 0 && pairs.clone().all(is);
+        let (pairs, _) = head.get(..64).unwrap_or(head).as_chunks();
+        let are_all = |is: fn(&[u8; 2]) -> bool| !pairs.is_empty() && pairs.iter().all(is);
         if are_all(|pair| pair[0] != 0 && pair[1] == 0) {
             Some(Self::Little)
         } else if are_all(|pair| pair[0] == 0 && pair[1] != 0) {
@@ -63,7 +63,7 @@ impl<R: Read> Decoded<R> {
         let limit = (CHUNK_BYTES - chunk.len()) as u64;
         let is_at_end = self.source.by_ref().take(limit).read_to_end(&mut chunk)? == 0;
         let mut units: Vec<u16> =
-            chunk.chunks_exact(2).map(|pair| self.order.unit([pair[0], pair[1]])).collect();
+            chunk.as_chunks().0.iter().map(|&pair| self.order.unit(pair)).collect();
 
         // The second half of a surrogate pair may be in the next chunk.
         let ends_in_high_surrogate =

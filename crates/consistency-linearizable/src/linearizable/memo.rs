@@ -179,11 +179,9 @@ impl Memo {
         };
 
         let mut have = taken.iter();
-        pairs.chunks_exact(2).all(|pair| match pair {
-            [class, count] => have
-                .find(|(other, _)| other >= class)
-                .is_some_and(|(other, have)| other == class && have >= count),
-            _ => false,
+        pairs.as_chunks().0.iter().all(|[class, count]| {
+            have.find(|(other, _)| other >= class)
+                .is_some_and(|(other, have)| other == class && have >= count)
         })
     }
 }

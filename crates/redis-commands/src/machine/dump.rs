@@ -74,9 +74,9 @@ fn payload(entry: &Entry, wall_ahead_ms: i64) -> Vec<u8> {
         bytes.push(rdb_type);
         write_len(len as u64, &mut bytes);
         if rdb_type == SORTED_SET {
-            for pair in arguments.chunks_exact(2) {
-                write_text(&pair[1], &mut bytes);
-                let score = std::str::from_utf8(&pair[0]).ok().and_then(|score| score.parse().ok());
+            for [score, member] in arguments.as_chunks().0 {
+                write_text(member, &mut bytes);
+                let score = std::str::from_utf8(score).ok().and_then(|score| score.parse().ok());
                 bytes.extend_from_slice(&f64::to_le_bytes(score.unwrap_or_default()));
             }
         } else {

@@ -77,8 +77,8 @@ impl Kind for Hash {
     }
 
     fn load(&mut self, arguments: &[&[u8]]) {
-        for pair in arguments.chunks_exact(2) {
-            self.0.insert(pair[0], pair[1]);
+        for &[field, value] in arguments.as_chunks().0 {
+            self.0.insert(field, value);
         }
     }
 }
@@ -219,12 +219,12 @@ fn hscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `HSET` and `HMSET`.
 fn hset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let pairs = args[2..].chunks_exact(2);
-    if !pairs.remainder().is_empty() {
+    let (pairs, remainder) = args[2..].as_chunks();
+    if !remainder.is_empty() {
         return Err(WRONG_COUNT);
     }
     let new = keys.change_value(args[1], |hash: &mut Hash| {
-        pairs.filter(|pair| hash.set(pair[0], pair[1])).count()
+        pairs.iter().filter(|[field, value]| hash.set(field, value)).count()
     })?;
     keys.notify(HASH, "hset", args[1]);
     if args[0] == b"HSET" {

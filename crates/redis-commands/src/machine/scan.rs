@@ -21,20 +21,20 @@ impl<'a> Scan<'a> {
     /// Parses the options `MATCH` and `COUNT`, and also `TYPE` if `has_types` is set.
     pub(super) fn new(options: Args<'a>, has_types: bool) -> Result<Self, Error> {
         let mut scan = Self { pattern: b"*", count: 10, kind: None };
-        let options = options.chunks_exact(2);
-        let is_odd = !options.remainder().is_empty();
-        for option in options {
-            match () {
-                () if is_keyword(option[0], "MATCH") => scan.pattern = option[1],
-                () if is_keyword(option[0], "COUNT") => {
-                    let count = non_negative(number(option[1])?);
-                    scan.count = count.filter(|&count| count > 0).ok_or(SYNTAX)?;
-                }
-                () if has_types && is_keyword(option[0], "TYPE") => scan.kind = Some(option[1]),
-                () => return Err(SYNTAX),
+        let (options, remainder) = options.as_chunks();
+        for &[name, value] in options {
+            if is_keyword(name, "MATCH") {
+                scan.pattern = value;
+            } else if is_keyword(name, "COUNT") {
+                let count = non_negative(number(value)?);
+                scan.count = count.filter(|&count| count > 0).ok_or(SYNTAX)?;
+            } else if has_types && is_keyword(name, "TYPE") {
+                scan.kind = Some(value);
+            } else {
+                return Err(SYNTAX);
             }
         }
-        if is_odd { Err(SYNTAX) } else { Ok(scan) }
+        if remainder.is_empty() { Ok(scan) } else { Err(SYNTAX) }
     }
 
     /// The elements whose names match the pattern.

@@ -270,18 +270,18 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `MSET` and `MSETNX`.
 fn mset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let pairs = args[1..].chunks_exact(2);
-    if !pairs.remainder().is_empty() {
+    let (pairs, remainder) = args[1..].as_chunks();
+    if !remainder.is_empty() {
         return Err(WRONG_COUNT);
     }
     let only_new = is_keyword(args[0], "MSETNX");
-    if only_new && pairs.clone().any(|pair| keys.get(pair[0]).is_some()) {
+    if only_new && pairs.iter().any(|&[key, _]| keys.get(key).is_some()) {
         out.integer(0);
         return Ok(());
     }
-    for pair in pairs {
-        keys.put_text(pair[0], pair[1], None);
-        notify_set(keys, pair[0], false);
+    for &[key, value] in pairs {
+        keys.put_text(key, value, None);
+        notify_set(keys, key, false);
     }
     if only_new {
         out.integer(1);

@@ -122,8 +122,8 @@ fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let [nx, xx, gt, lt, ch, incr] = has;
     let incr = incr || args[0] == b"ZINCRBY";
 
-    let pairs = args.get(first..).unwrap_or_default().chunks_exact(2);
-    if pairs.len() == 0 || !pairs.remainder().is_empty() {
+    let (pairs, remainder) = args.get(first..).unwrap_or_default().as_chunks();
+    if pairs.is_empty() || !remainder.is_empty() {
         return Err(SYNTAX);
     }
     if nx && xx {
@@ -136,7 +136,8 @@ fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Err("ERR INCR option supports a single increment-element pair");
     }
 
-    let pairs = pairs.map(|pair| Ok((score::parse(pair[0]).ok_or(NOT_A_FLOAT)?, pair[1])));
+    let pairs =
+        pairs.iter().map(|&[score, member]| Ok((score::parse(score).ok_or(NOT_A_FLOAT)?, member)));
     let pairs = pairs.collect::<Result<Vec<_>, Error>>()?;
     let must_exist = (nx || xx).then_some(xx);
     let add_options =

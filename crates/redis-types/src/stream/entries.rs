@@ -99,9 +99,9 @@ impl Entries {
     /// Appends an entry whose ID is greater than all others. `fields` alternates names and values.
     pub fn push(&mut self, id: Id, fields: &[&[u8]]) {
         let (mut names, mut values) = (Vec::new(), Vec::new());
-        for field in fields.chunks_exact(2) {
-            write_text(field[0], &mut names);
-            write_text(field[1], &mut values);
+        for &[name, value] in fields.as_chunks().0 {
+            write_text(name, &mut names);
+            write_text(value, &mut values);
         }
 
         let mut element = id.bytes();

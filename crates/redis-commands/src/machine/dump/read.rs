@@ -108,7 +108,7 @@ pub(super) fn libraries(content: &[u8]) -> Option<Vec<Vec<u8>>> {
 
 /// Swaps each member with its score, because `ZADD` takes the score first.
 fn swapped(mut pairs: Vec<Text<'_>>) -> Vec<Text<'_>> {
-    pairs.chunks_exact_mut(2).for_each(|pair| pair.swap(0, 1));
+    pairs.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.swap(0, 1));
     pairs
 }
 

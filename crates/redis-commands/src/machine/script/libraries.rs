@@ -96,14 +96,17 @@ impl Functions {
             return;
         };
         let string = |word: &[u8]| -> Box<str> { String::from_utf8_lossy(word).into() };
-        let functions = functions.chunks_exact(3).map(|args| Function {
-            name: string(args[0]),
-            description: args[2].strip_prefix(b"=").map(string),
-            flags: FLAGS
-                .into_iter()
-                .filter(|flag| args[1].split(|&byte| byte == b',').any(|it| it == flag.as_bytes()))
-                .collect(),
-        });
+        let functions =
+            functions.as_chunks().0.iter().map(|&[name, flags, description]| Function {
+                name: string(name),
+                description: description.strip_prefix(b"=").map(string),
+                flags: FLAGS
+                    .into_iter()
+                    .filter(|flag| {
+                        flags.split(|&byte| byte == b',').any(|it| it == flag.as_bytes())
+                    })
+                    .collect(),
+            });
         self.replace(&string(name), Some(Arc::new(Library::new(text, functions.collect()))));
     }
 

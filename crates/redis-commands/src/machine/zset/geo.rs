@@ -40,11 +40,13 @@ pub(super) fn geoadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
         (has[word], first) = (true, first + 1);
     }
     let [nx, xx, ch] = has;
-    let points = args[first..].chunks_exact(3);
-    if points.len() == 0 || !points.remainder().is_empty() || nx && xx {
+    let (points, remainder) = args[first..].as_chunks();
+    if points.is_empty() || !remainder.is_empty() || nx && xx {
         return Err(SYNTAX);
     }
-    let pairs = points.map(|it| Ok((parse_point(it[0], it[1])?.score(), it[2])));
+    let pairs = points.iter().map(|&[longitude, latitude, member]| {
+        Ok((parse_point(longitude, latitude)?.score(), member))
+    });
     let pairs = match pairs.collect::<Result<Vec<_>, String>>() {
         Ok(pairs) => pairs,
         Err(text) => {

@@ -77,8 +77,8 @@ impl Kind for SortedSet {
     }
 
     fn load(&mut self, arguments: &[&[u8]]) {
-        for pair in arguments.chunks_exact(2) {
-            self.insert(pair[1], score::parse(pair[0]).unwrap_or_default());
+        for &[score, member] in arguments.as_chunks().0 {
+            self.insert(member, score::parse(score).unwrap_or_default());
         }
     }
 }

@@ -174,7 +174,7 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
         };
 
         let mut cuts = Vec::new();
-        let rows = self.rows.chunks_exact(ORDER);
+        let (rows, _) = self.rows.as_chunks::<ORDER>();
         for (panel, rows) in self.trip.panels().iter().zip(rows) {
             panel.cut(&outer_kinks, &mut cuts);
             if cuts.is_empty() {
