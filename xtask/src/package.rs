@@ -7,16 +7,17 @@
 mod check;
 mod manifests;
 mod pages;
+mod provenance;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use crate::mirror::{self, Files};
 use crate::workspace::{Package, Workspace};
 use crate::{TaskResult, shell};
 pub(crate) use check::step;
 use pages::Repository;
+use provenance::Provenance;
 
 const DEFAULT_LIBRARIES: [&str; 9] = [
     "cap-model",
@@ -46,6 +47,9 @@ pub(crate) struct Args {
     /// Rust's registry].
     #[arg(long, value_name = "NAME")]
     registry: Option<String>,
+    /// Package untracked files and uncommitted changes too.
+    #[arg(long)]
+    allow_dirty: bool,
 }
 
 /// The generated files.
@@ -55,13 +59,21 @@ struct Generated {
     /// The name and the `.crate` file of each package, after those of its dependencies.
     packages: Vec<(String, PathBuf)>,
     version: String,
+    provenance: Provenance,
 }
 
 pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
-    let Generated { sources, packages, .. } =
+    let Generated { sources, packages, provenance, .. } =
         generate(&workspace, args, &workspace.scratch().join("package"))?;
     packages.iter().for_each(|(_, file)| println!("{}", file.display()));
+    match &provenance.commit {
+        Some(commit) if provenance.is_dirty() => {
+            println!("Commit {commit}, with uncommitted changes.")
+        }
+        Some(commit) => println!("Commit {commit}."),
+        None => println!("These sources have no Git commit, so the packages record none."),
+    }
 
     let registry =
         args.registry.as_ref().map(|name| format!(" --registry {name}")).unwrap_or_default();
@@ -80,11 +92,16 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 /// Replaces the contents of `dir` with the packages.
 fn generate(workspace: &Workspace, args: &Args, dir: &Path) -> Result<Generated, String> {
     let libraries = publication_order(workspace, &args.libraries)?;
+    let provenance = Provenance::of(&workspace.root, &libraries)?;
+    if !args.allow_dirty {
+        provenance.require_clean()?;
+    }
+
     let originals = mirror::files(workspace)?;
     let (root, version) =
         manifests::of_workspace(&text_of(&originals, "Cargo.toml")?, &libraries, args)?;
 
-    let mut files = library_files(workspace, &originals, &libraries, args)?;
+    let mut files = library_files(workspace, &originals, &libraries, &provenance, args)?;
     files.insert("Cargo.toml".to_owned(), root.into());
     files.insert("Cargo.lock".to_owned(), text_of(&originals, "Cargo.lock")?.into());
     mirror::mirror(
@@ -112,7 +129,7 @@ fn generate(workspace: &Workspace, args: &Args, dir: &Path) -> Result<Generated,
             .map_err(|error| format!("{file}: {error}"))?;
         packages.push((name, dir.join(file)));
     }
-    Ok(Generated { sources, packages, version })
+    Ok(Generated { sources, packages, version, provenance })
 }
 
 /// The files of these libraries, as they are packaged.
@@ -120,10 +137,12 @@ fn library_files(
     workspace: &Workspace,
     originals: &Files,
     libraries: &[&str],
+    provenance: &Provenance,
     args: &Args,
 ) -> Result<Files, String> {
-    let repository =
-        args.repository.clone().map(|url| Repository { url, commit: commit(workspace) });
+    // Without a commit, links lead to the default branch.
+    let commit = provenance.commit.as_deref().unwrap_or("HEAD").to_owned();
+    let repository = args.repository.clone().map(|url| Repository { url, commit });
     let is_library = |name: &str| workspace.package(name).is_some();
 
     let mut files = Files::new();
@@ -133,7 +152,7 @@ fn library_files(
             ["crates", library, ..] if !libraries.contains(&library) => continue,
             ["crates", _, "examples" | "tests", ..] => continue,
             ["crates", library, "Cargo.toml"] => {
-                manifests::of_library(&text_of(originals, name)?, library, args)?.into()
+                manifests::of_library(&text_of(originals, name)?, library, provenance, args)?.into()
             }
             ["crates", ..] if name.ends_with(".md") => {
                 let page = text_of(originals, name)?;
@@ -184,13 +203,6 @@ fn add_with_dependencies<'a>(
         add_with_dependencies(workspace, dependency, order);
     }
     order.push(&package.name);
-}
-
-/// The current commit. Without git, links lead to the default branch.
-fn commit(workspace: &Workspace) -> String {
-    let mut command = Command::new("git");
-    command.args(["--git-dir=.git", "rev-parse", "HEAD"]).current_dir(&workspace.root);
-    shell::check(command).map_or_else(|_| "HEAD".to_owned(), |output| output.trim().to_owned())
 }
 
 fn prefixed(library: &str) -> String {

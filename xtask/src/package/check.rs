@@ -25,8 +25,11 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
 fn check(workspace: &Workspace) -> Result<Findings, String> {
     // Cargo assumes that a package of a registry never changes, so no earlier build is reused.
     let dir = workspace.scratch().join("packages-check");
-    let args =
-        Args { repository: Some("https://example.com/concord".to_owned()), ..Args::default() };
+    let args = Args {
+        repository: Some("https://example.com/concord".to_owned()),
+        allow_dirty: true,
+        ..Args::default()
+    };
     let generated = generate(workspace, &args, &dir)?;
     fill_registry(&generated, &dir.join("registry"))?;
 

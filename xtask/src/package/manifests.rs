@@ -2,7 +2,10 @@
 
 use toml::{Table, Value};
 
-use super::{Args, prefixed};
+use super::{Args, Provenance, prefixed};
+
+/// The feature that disables safety checks, which hosted documentation must not advertise.
+const BUG_INJECTION: &str = "weaken";
 
 /// The root manifest for these libraries, and their version.
 pub(super) fn of_workspace(
@@ -37,7 +40,12 @@ pub(super) fn of_workspace(
     Ok((manifest.to_string(), version))
 }
 
-pub(super) fn of_library(original: &str, library: &str, args: &Args) -> Result<String, String> {
+pub(super) fn of_library(
+    original: &str,
+    library: &str,
+    provenance: &Provenance,
+    args: &Args,
+) -> Result<String, String> {
     let mut manifest = parse(original)?;
     for key in ["dev-dependencies", "example", "test"] {
         manifest.remove(key);
@@ -49,10 +57,31 @@ pub(super) fn of_library(original: &str, library: &str, args: &Args) -> Result<S
     }
 
     table(&mut manifest, "lib")?.insert("name".into(), library.replace('-', "_").into());
+    let metadata = metadata(&manifest, provenance);
     let package = table(&mut manifest, "package")?;
+    package.entry("metadata").or_insert_with(|| Table::new().into());
+    table(package, "metadata")?.extend(metadata);
     package.insert("name".into(), prefixed(library).into());
     package.extend(args.repository.clone().map(|url| ("repository".into(), url.into())));
     Ok(manifest.to_string())
+}
+
+/// The features for hosted documentation, and the commit.
+fn metadata(manifest: &Table, provenance: &Provenance) -> Table {
+    let mut metadata = match manifest.get("features").and_then(Value::as_table) {
+        Some(features) if features.contains_key(BUG_INJECTION) => {
+            let names =
+                Vec::from_iter(features.keys().filter(|name| *name != BUG_INJECTION).cloned());
+            toml::toml! { docs.rs.features = names }
+        }
+        _ => toml::toml! { docs.rs.all-features = true },
+    };
+
+    if let Some(commit) = provenance.commit.as_deref() {
+        let is_dirty = provenance.is_dirty();
+        metadata.extend(toml::toml! { concord = { commit = commit, dirty = is_dirty } });
+    }
+    metadata
 }
 
 fn parse(text: &str) -> Result<Table, String> {
@@ -69,6 +98,21 @@ fn table<'a>(parent: &'a mut Table, key: &str) -> Result<&'a mut Table, String> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn metadata_has_the_commit_and_the_documented_features() {
+        let provenance = Provenance { commit: Some("abc".into()), dirty_files: vec!["a".into()] };
+        let metadata = |features: &str, provenance| {
+            let original = format!("[package]\n[lib]\n[features]\n{features}");
+            let text = of_library(&original, "a", provenance, &Args::default()).unwrap();
+            parse(&text).unwrap()["package"]["metadata"].clone()
+        };
+
+        let expected = "docs.rs.all-features = true\nconcord = { commit = 'abc', dirty = true }";
+        assert_eq!(metadata("std = []", &provenance), parse(expected).unwrap().into());
+        let expected = parse("docs.rs.features = ['std']").unwrap();
+        assert_eq!(metadata("std = []\nweaken = []", &Provenance::default()), expected.into());
+    }
 
     #[test]
     fn siblings_are_pinned_to_their_version_and_registry() {
