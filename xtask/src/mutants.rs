@@ -12,6 +12,9 @@
 //!    Otherwise it passed (`SURVIVED`), hung (`TIMED OUT`), or its binary exited for another reason
 //!    (`CRASHED`).
 //!
+//! A test that passes but reports a missing tool says nothing about its mutant (`NOT RUN`). The
+//! summary counts those separately, and they do not fail the task.
+//!
 //! A mutant without a named test must be detected by its simulation campaign.
 
 mod apply;
@@ -256,8 +259,14 @@ fn report(rows: &[Row<'_>]) -> bool {
     }
 
     println!("{table}");
-    let alive = rows.iter().filter(|row| !matches!(row.verdict, Verdict::Killed)).count();
-    println!("{} mutants, {alive} not killed", rows.len());
+    let killed = rows.iter().filter(|row| row.verdict == Verdict::Killed).count();
+    let not_run = rows.iter().filter(|row| matches!(row.verdict, Verdict::NotRun(_))).count();
+    let alive = rows.len() - killed - not_run;
+    print!("{} mutants, {alive} not killed", rows.len());
+    if not_run > 0 {
+        print!(", {not_run} not run for lack of a tool");
+    }
+    println!();
     alive == 0
 }
 

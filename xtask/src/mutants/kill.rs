@@ -17,11 +17,13 @@ const TEST_LIMIT: Duration = Duration::from_secs(60);
 /// a test fails and stops its servers.
 const PROCESS_TEST_LIMIT: Duration = Duration::from_secs(180);
 
-/// The result of a mutant. All but `Killed` are failures, with their evidence.
+/// The result of a mutant. All but `Killed` and `NotRun` are failures, with their evidence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Killed,
     Survived,
+    /// The test passed, but skipped checks for lack of this tool.
+    NotRun(String),
     /// The test failed, was missing or timed out on the unchanged source.
     NoBaseline(String),
     DoesNotApply(String),
@@ -36,6 +38,7 @@ impl Verdict {
         match self {
             Self::Killed => "KILLED",
             Self::Survived => "SURVIVED",
+            Self::NotRun(_) => "NOT RUN",
             Self::NoBaseline(_) => "NO BASELINE",
             Self::DoesNotApply(_) => "DOES NOT APPLY",
             Self::DoesNotCompile(_) => "DOES NOT COMPILE",
@@ -46,7 +49,8 @@ impl Verdict {
 
     pub(super) fn evidence(&self) -> Option<&str> {
         match self {
-            Self::NoBaseline(evidence)
+            Self::NotRun(evidence)
+            | Self::NoBaseline(evidence)
             | Self::DoesNotApply(evidence)
             | Self::DoesNotCompile(evidence)
             | Self::Crashed(evidence) => Some(evidence),
@@ -61,7 +65,8 @@ pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, Stri
     let evidence = match build(copy, test)? {
         Err(output) => output,
         Ok(program) => match classify(test, &program.run(test)?) {
-            Verdict::Survived => return Ok(None),
+            // A test that skips only some checks may still kill its mutant.
+            Verdict::Survived | Verdict::NotRun(_) => return Ok(None),
             Verdict::Killed => "the test fails on the unchanged source".to_owned(),
             verdict => verdict.evidence().unwrap_or("the test timed out").to_owned(),
         },
@@ -95,7 +100,7 @@ impl Program {
     /// Runs the binary directly, not through Cargo, so that the timeout kills the test itself.
     fn run(&self, test: &Test) -> Result<Run, String> {
         let mut command = Command::new(&self.path);
-        command.args([test.name.as_str(), "--exact"]).current_dir(&self.dir);
+        command.args([test.name.as_str(), "--exact", "--show-output"]).current_dir(&self.dir);
         command.env("CARGO_MANIFEST_DIR", &self.dir);
 
         let limit = match &test.binary {
@@ -167,10 +172,18 @@ fn classify(test: &Test, run: &Run) -> Verdict {
     let fails = reports("FAILED") || is_in_failure_list(test, &run.output);
     match (status.success(), fails) {
         (false, true) => Verdict::Killed,
-        (true, false) if run.output.contains("test result: ok. 1 passed") => Verdict::Survived,
+        (true, false) if run.output.contains("test result: ok. 1 passed") => {
+            let absence = run.output.lines().find(|line| reports_absent_tool(line));
+            absence.map_or(Verdict::Survived, |line| Verdict::NotRun(line.to_owned()))
+        }
         (true, false) => Verdict::NoBaseline(format!("there is no test {test}")),
         _ => Verdict::Crashed(format!("{status}\n{}", shell::tail(&run.output, 40))),
     }
+}
+
+/// Matches `tool absent: …`, and the forms that name a kind of tool, such as `browser absent: …`.
+fn reports_absent_tool(line: &str) -> bool {
+    line.split_whitespace().nth(1) == Some("absent:")
 }
 
 /// Whether the final list of failures has the test. Its own output may have split its result line.
@@ -225,6 +238,14 @@ mod tests {
         assert_eq!(classify(&test(), &finished_run(true, passed)), Verdict::Survived);
         let empty = "running 0 tests\n\ntest result: ok. 0 passed; 0 failed";
         assert!(matches!(classify(&test(), &finished_run(true, empty)), Verdict::NoBaseline(_)));
+    }
+
+    #[test]
+    fn test_without_its_tool_is_not_run() {
+        for line in ["tool absent: unshare", "browser absent: no report was tested"] {
+            let run = finished_run(true, &format!("{line}\n\ntest result: ok. 1 passed; 0 failed"));
+            assert_eq!(classify(&test(), &run), Verdict::NotRun(line.to_owned()));
+        }
     }
 
     #[test]
