@@ -1,4 +1,4 @@
-# Every CI step, in parallel jobs, and the tests on other platforms and on Rust 1.89.
+# Every CI step, in parallel jobs, and the tests on other platforms, on the newest stable Rust and on Rust 1.89.
 name: CI
 
 on:
@@ -18,7 +18,11 @@ jobs:
     name: ${{ matrix.name }}
     runs-on: ubuntu-latest
     # The scripts install Debian packages as root, and compare replies with redis-server 7.0, which this image provides.
-    container: rust:bookworm
+    container:
+      # The version is that of xtask/src/lints.rs.
+      image: rust:1.95-bookworm
+      # Tests create namespaces and mounts, and need fast fsyncs in /dev/shm. Use only disposable runners.
+      options: --privileged --shm-size=1g
     timeout-minutes: 60
     strategy:
       fail-fast: false
@@ -26,9 +30,9 @@ jobs:
         # A test of xtask requires every step of `--rest` to be listed here.
         include:
           - name: tests
-            run: cargo xtask ci
+            run: cargo xtask ci --enforce-lints
           - name: docs
-            run: cargo xtask ci --only doctests,examples,benches,baseline,clippy-rest,docs
+            run: cargo xtask ci --enforce-lints --only doctests,examples,benches,baseline,clippy-rest,docs
           - name: standalone
             run: cargo xtask ci --only picked-alone,no-std,compat,packages
           - name: long
@@ -38,7 +42,7 @@ jobs:
           - name: binaries
             run: .ci/install && .ci/with-clients --only dist,processes,servers
           - name: platforms
-            run: .ci/toolchains && cargo xtask ci --platforms
+            run: apt-get install -qq -y gcc-multilib && .ci/toolchains && cargo xtask ci --enforce-lints --platforms
           - name: scripts
             run: .ci/lint
     steps:
@@ -69,6 +73,17 @@ jobs:
       - run: cargo run -- sim --seeds 20
       - run: cargo xtask ci
       - run: cargo bench -- --test
+
+  # New lints are advisory here, as they are for a user.
+  stable-rust:
+    name: newest stable Rust
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install stable --no-self-update --component clippy,rustfmt && rustup default stable
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo xtask ci
 
   minimum-rust:
     name: Rust 1.89

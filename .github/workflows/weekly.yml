@@ -23,7 +23,10 @@ jobs:
 
   mutants:
     runs-on: ubuntu-latest
-    container: rust:bookworm
+    container:
+      image: rust:1.95-bookworm
+      # Tests create namespaces and mounts, and need fast fsyncs in /dev/shm. Use only disposable runners.
+      options: --privileged --shm-size=1g
     timeout-minutes: 360
     strategy:
       fail-fast: false
@@ -35,7 +38,10 @@ jobs:
         with:
           cache: mutants
       - run: .ci/install
-      - run: cargo xtask mutants --shard ${{ matrix.shard }}/12
+      - name: Mutants, with the Redis clients
+        run: |
+          export PATH="$PWD/target/clients/python/bin:$PATH" NODE_PATH="$PWD/target/clients/node_modules"
+          cargo xtask mutants --shard ${{ matrix.shard }}/12
 
   semver:
     runs-on: ubuntu-latest
@@ -60,7 +66,10 @@ jobs:
 
   compat:
     runs-on: ubuntu-latest
-    container: rust:bookworm
+    container:
+      image: rust:1.95-bookworm
+      # Tests create namespaces and mounts, and need fast fsyncs in /dev/shm. Use only disposable runners.
+      options: --privileged --shm-size=1g
     timeout-minutes: 240
     strategy:
       fail-fast: false

@@ -17,6 +17,7 @@ mod cargo;
 mod defaults;
 mod examples;
 mod layers;
+mod lint_steps;
 mod no_std;
 mod platforms;
 mod processes;
@@ -64,6 +65,10 @@ pub(crate) struct Args {
     /// Check only the seven core crates, and the crates that they depend on.
     #[arg(long, conflicts_with_all = ["all", "rest", "platforms", "package"])]
     libraries: bool,
+    /// Fail on the lints of clippy, rustfmt and rustdoc with any version of Rust, and if one of
+    /// these tools is missing.
+    #[arg(long)]
+    enforce_lints: bool,
     /// Run N times as many seeds in the long tests.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     times: u32,
@@ -99,9 +104,9 @@ const fn step(name: &'static str, requires: &'static str, run: fn(&Workspace) ->
 /// Steps that run in parallel.
 type Group = &'static [Step];
 
-const FORMAT: Step = step("format", "rustfmt would change nothing", cargo::format);
+const FORMAT: Step = step("format", "rustfmt would change nothing", lint_steps::format);
 const CLIPPY: Step =
-    step("clippy", "clippy has no warnings for libraries and programs", cargo::clippy);
+    step("clippy", "clippy has no warnings for libraries and programs", lint_steps::clippy);
 const COMPILE: Step =
     step("compile", "the ordinary tests compile, all features on", cargo::compile);
 const TESTS: Step = step("tests", "every ordinary test passes", cargo::tests);
@@ -132,8 +137,8 @@ const EXTENDED_STEPS: &[Group] = &[
         EXAMPLES,
         step("benches", "the tests of the benchmarks pass", cargo::benches),
         step("baseline", "clocks passes its tests without SIMD", cargo::baseline),
-        step("clippy-rest", "no warnings in tests or without features", cargo::clippy_rest),
-        step("docs", "the documentation builds without warnings", cargo::docs),
+        step("clippy-rest", "no warnings in tests or without features", lint_steps::clippy_rest),
+        step("docs", "the documentation builds without warnings", lint_steps::docs),
         step("packages", "the README programs run on generated packages", package::step),
         step("dist", "the binaries in the release archive run", dist::step),
     ],
@@ -174,6 +179,7 @@ const PLATFORMS: &[Group] = &[
         step("bare-metal", "the no_std crates compile for Cortex-M4", platforms::bare_metal),
         step("poll-selector", "a cluster works without epoll", platforms::poll_selector),
     ],
+    &[step("32-bit", "the core crates pass their tests on i686 Linux", platforms::linux_32_bit)],
 ];
 
 /// The steps of `--libraries`. The step `seeds` is omitted, because it builds every crate.
@@ -199,6 +205,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
     workspace.is_incremental = args.incremental;
+    workspace.enforces_lints = args.enforce_lints;
     workspace.scope = match &args.package {
         Some(name) => Scope::Package(member(&workspace, name)?),
         None if args.libraries => Scope::libraries(&workspace),
@@ -414,11 +421,11 @@ mod tests {
     fn github_workflow_runs_every_step() {
         let path = Workspace::load().unwrap().root.join(".github/workflows/ci.yml");
         let workflow = crate::workspace::read(&path).unwrap();
-        assert!(workflow.contains("run: cargo xtask ci\n"));
+        assert!(workflow.contains("run: cargo xtask ci --enforce-lints\n"));
 
         let lists = workflow.lines().filter_map(|line| Some(line.split_once("--only ")?.1));
         let listed: Vec<&str> = lists.flat_map(|list| list.split(',')).collect();
-        assert!(workflow.contains("cargo xtask ci --platforms\n"));
+        assert!(workflow.contains("cargo xtask ci --enforce-lints --platforms\n"));
         for step in names(&["--rest"]).unwrap() {
             assert!(listed.contains(&step), "no job runs the step {step}");
         }

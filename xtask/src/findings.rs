@@ -14,6 +14,8 @@ pub(crate) struct Findings {
     pub(crate) tests: TestCounts,
     /// Whether the step could not run at all, because a tool is missing.
     pub(crate) is_skipped: bool,
+    /// Whether the step ran [lints](crate::lints) that could not fail it.
+    pub(crate) has_advisory_lints: bool,
 }
 
 impl Findings {

@@ -12,6 +12,7 @@ mod fix;
 mod golden;
 mod hosts;
 mod integration;
+mod lints;
 mod mirror;
 mod mutants;
 mod package;

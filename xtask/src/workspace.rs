@@ -36,6 +36,9 @@ pub(crate) struct Workspace {
     /// Whether to compile incrementally, which the `dev` profile does not.
     #[serde(default)]
     pub(crate) is_incremental: bool,
+    /// Whether [lints](crate::lints) fail a task with any version of Rust.
+    #[serde(default)]
+    pub(crate) enforces_lints: bool,
     #[serde(skip)]
     pub(crate) scope: Scope,
 }

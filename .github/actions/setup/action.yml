@@ -1,5 +1,5 @@
 name: Set up
-description: Installs the tools of a job in the rust:bookworm image, and restores its cache.
+description: Installs the tools of a job in a rust image of Debian bookworm, and restores its cache.
 
 inputs:
   cache:

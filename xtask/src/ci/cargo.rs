@@ -1,4 +1,4 @@
-//! CI steps that run Cargo: formatting, lints, tests and documentation.
+//! CI steps that compile and run tests.
 //!
 //! Each kind of test uses the profile that minimizes its build time plus run time:
 //!
@@ -11,9 +11,7 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
-use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 use std::{env, thread};
 
 use crate::findings::{Findings, TestCounts};
@@ -23,48 +21,6 @@ use crate::{mutants, shell};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
-
-/// Naming an example makes Cargo resolve the features of dev-dependencies too. All features are
-/// then on, and the command shares its build with those that select tests.
-const WITH_DEV_FEATURES: &str = "--example=vector_clock";
-
-/// Clippy runs beside the tests, and holds Cargo's build lock throughout. The tests need that lock
-/// only to start. If they miss this head start, the two steps merely run one after the other.
-const TESTS_HEAD_START: Duration = Duration::from_secs(5);
-
-pub(super) fn format(workspace: &Workspace) -> Findings {
-    if !shell::succeeds(workspace.cargo(&["fmt", "--version"])) {
-        return not_run("rustfmt: formatting was not checked");
-    }
-    let mut findings = Findings::default();
-    let mut command = workspace.cargo(&["fmt", "--check"]);
-    match workspace.scope {
-        Scope::All => command.arg("--all"),
-        _ => command.args(workspace.selected().map(|package| format!("-p={}", package.name))),
-    };
-    findings.expect(shell::check(command));
-    findings
-}
-
-/// Lints the libraries and programs. For one package, it lints all targets.
-pub(super) fn clippy(workspace: &Workspace) -> Findings {
-    if matches!(workspace.scope, Scope::Package(_)) {
-        return lint(workspace, &all_targets(workspace));
-    }
-
-    thread::sleep(TESTS_HEAD_START);
-    lint(workspace, &[with(workspace.selection(), &["--lib", "--bins", WITH_DEV_FEATURES])])
-}
-
-/// Lints the tests, examples and benchmarks, and the libraries without features.
-pub(super) fn clippy_rest(workspace: &Workspace) -> Findings {
-    let mut featureless = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
-    featureless.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
-
-    let mut selections = all_targets(workspace);
-    selections.push(featureless);
-    lint(workspace, &selections)
-}
 
 /// Returns Cargo argument lists that together cover every target. One list is not enough:
 /// `--all-targets` omits the test binaries that have `test = false`, even if they are named
@@ -92,20 +48,6 @@ pub(super) fn with(mut selection: Vec<String>, arguments: &[&str]) -> Vec<String
     selection
 }
 
-/// The arguments that `cargo clippy -- -D warnings` passes to its compiler wrapper. With the same
-/// wrapper and arguments, `cargo doc` reuses clippy's build. If a later clippy encodes them
-/// differently, the crates are merely checked twice.
-const CLIPPY_ARGS: &str = "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__";
-
-fn clippy_driver() -> Option<PathBuf> {
-    let mut command = Command::new("rustc");
-    command.args(["--print", "sysroot"]);
-    let run = shell::run_quietly(command, None).ok().filter(shell::Run::succeeded)?;
-    let name = format!("clippy-driver{}", env::consts::EXE_SUFFIX);
-    let driver = Path::new(run.output.trim()).join("bin").join(name);
-    driver.is_file().then_some(driver)
-}
-
 /// Enables huge pages for a Cargo command that only compiles. On Linux, they save about 5 % of the
 /// compile time.
 pub(super) fn with_huge_pages(mut command: Command) -> Command {
@@ -113,19 +55,6 @@ pub(super) fn with_huge_pages(mut command: Command) -> Command {
         command.env("MALLOC_CONF", "thp:always,metadata_thp:always");
     }
     command
-}
-
-fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
-    if !shell::succeeds(workspace.cargo(&["clippy", "--version"])) {
-        return not_run("clippy: no lint ran");
-    }
-    let mut findings = Findings::default();
-    for selection in selections {
-        let mut command = with_huge_pages(workspace.cargo(&["clippy", "--quiet", "--keep-going"]));
-        command.args(selection).args(["--", "-D", "warnings"]);
-        findings.expect(shell::check(shell::low_priority(command)));
-    }
-    findings
 }
 
 /// The test binaries that `cargo test` skips, with their profiles.
@@ -401,23 +330,6 @@ pub(super) fn doctests(workspace: &Workspace) -> Findings {
     let mut command = workspace.cargo(&["test", "--quiet", "--doc", "--no-fail-fast"]);
     command.args(workspace.selection_with_benches());
     run_tests(command, &[])
-}
-
-pub(super) fn docs(workspace: &Workspace) -> Findings {
-    let mut findings = Findings::default();
-    // `--lib` includes the libraries that a plain `cargo doc` omits.
-    let mut command = workspace.cargo(&["doc", "--quiet", "--no-deps", "--lib"]);
-    command.args(workspace.selection_with_benches()).arg(WITH_DEV_FEATURES);
-    command.env("RUSTDOCFLAGS", "-D warnings");
-    if let Some(driver) = clippy_driver() {
-        command.env("RUSTC_WORKSPACE_WRAPPER", driver).env("CLIPPY_ARGS", CLIPPY_ARGS);
-    }
-    findings.expect(shell::check(command));
-    findings
-}
-
-fn not_run(absent: &str) -> Findings {
-    Findings { absent: vec![absent.to_owned()], is_skipped: true, ..Findings::default() }
 }
 
 #[cfg(test)]

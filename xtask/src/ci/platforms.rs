@@ -2,21 +2,24 @@
 //!
 //! They use the toolchains that `.ci/toolchains` installs, and fail without them. Code for another
 //! target is only type-checked, which needs neither a linker nor a C compiler for it. Any warning
-//! is a failure.
+//! is a failure. Only the step `32-bit` runs tests on another target.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 use std::{env, fs};
 
-use super::cargo::{all_targets, skipped_tests, with, with_huge_pages};
+use super::cargo::{all_targets, run_tests, skipped_tests, with, with_huge_pages};
 use super::{defaults, no_std, standalone};
 use crate::findings::Findings;
+use crate::lints::Lints;
+use crate::scope::Scope;
 use crate::shell;
 use crate::workspace::{BENCHES, EXAMPLES, Workspace, read, write};
 
 const WINDOWS: &str = "x86_64-pc-windows-msvc";
 const MACOS: &str = "aarch64-apple-darwin";
+const LINUX_32_BIT: &str = "i686-unknown-linux-gnu";
 const WASM: &str = "wasm32-unknown-unknown";
 const BARE_METAL: &str = "thumbv7em-none-eabi";
 
@@ -128,6 +131,40 @@ pub(super) fn bare_metal(workspace: &Workspace) -> Findings {
     run().into()
 }
 
+/// The CI step `32-bit`: the ordinary tests of the core crates and their dependencies, with the
+/// `usize` of wasm32 and bare metal.
+pub(super) fn linux_32_bit(workspace: &Workspace) -> Findings {
+    if !cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+        let absent = vec!["x86-64 Linux: no test ran with 32 bits".to_owned()];
+        return Findings { absent, is_skipped: true, ..Findings::default() };
+    }
+
+    let run = || {
+        let mut command = Toolchain::find(workspace, "cross")?.cargo("test");
+        check_32_bit_linker(workspace)?;
+
+        let scope = Scope::libraries(workspace);
+        let libraries = workspace.libraries().filter(|package| scope.contains(&package.name));
+        command.args(libraries.map(|package| format!("--package={}", package.name)));
+        command.args(["--all-features", "--tests", "--no-fail-fast", "--target", LINUX_32_BIT]);
+        // Not every distribution of Rust has a prebuilt `std` for this target.
+        command.arg("-Zbuild-std").env("RUSTC_BOOTSTRAP", "1");
+        Ok(run_tests(command, &[]))
+    };
+    run().into()
+}
+
+/// Fails at once if the tests would fail to link after minutes of compiling.
+fn check_32_bit_linker(workspace: &Workspace) -> Result<(), String> {
+    let directory = workspace.scratch().join("32-bit");
+    write(&directory.join("main.c"), b"int main(void) { return 0; }\n")?;
+    let mut command = Command::new("cc");
+    command.args(["-m32", "main.c"]).current_dir(directory);
+    shell::check(command).map(drop).map_err(|error| {
+        format!("cannot link a 32-bit program: on Debian, install gcc-multilib\n{error}")
+    })
+}
+
 /// The CI step `poll-selector`: runs the README example of `service` on mio's `poll` selector. Like
 /// the Windows selector, and unlike epoll, it reports a socket as ready again only after an
 /// operation has returned `WouldBlock`.
@@ -166,7 +203,10 @@ fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
     let mut build = with_huge_pages(shell::cargo());
     build.args(["build", "--quiet", "--color=never", "--target-dir=target"]);
     build.current_dir(&directory).env("RUSTFLAGS", "--cfg mio_unsupported_force_poll_poll");
-    deny_warnings(build)?;
+    match Lints::of_compiler(workspace) {
+        Lints::Enforced => deny_warnings(build)?,
+        Lints::Advisory => drop(shell::check(build)?),
+    }
     Ok(directory.join("target/debug/example").with_extension(env::consts::EXE_EXTENSION))
 }
 
@@ -192,11 +232,17 @@ impl<'a> Toolchain<'a> {
         Ok(Self { workspace, name, bin, version: version.trim().to_owned() })
     }
 
-    /// `cargo check`. All targets of a toolchain share their build scripts and procedural macros.
     fn check(&self, selection: &[String]) -> Command {
-        let mut command = with_huge_pages(shell::cargo_at(self.bin.join("cargo")));
-        command.args(["check", "--quiet", "--color=never", "--locked", "--keep-going"]);
-        command.args(selection).current_dir(&self.workspace.root);
+        let mut command = with_huge_pages(self.cargo("check"));
+        command.arg("--keep-going").args(selection);
+        command
+    }
+
+    /// All targets of a toolchain share their build scripts and procedural macros.
+    fn cargo(&self, subcommand: &str) -> Command {
+        let mut command = shell::cargo_at(self.bin.join("cargo"));
+        command.args([subcommand, "--quiet", "--color=never", "--locked"]);
+        command.current_dir(&self.workspace.root);
         command.env("RUSTC", self.bin.join("rustc"));
         command.env("CARGO_TARGET_DIR", self.workspace.scratch().join(self.name));
         command

@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use crate::findings::{Findings, TestCounts};
+use crate::lints::ENFORCED_RUST;
 use crate::table::{seconds, thousands};
 
 const COLUMNS_MAX: usize = 100;
@@ -70,6 +71,11 @@ pub(super) fn summary(outcomes: &[Outcome], elapsed: Duration) -> String {
         (true, 0) => wrap("NOT RUN: ", "every step lacks a tool."),
         (true, _) => wrap("PASS: ", &format!("{totals}.")),
     };
+    if findings().any(|findings| findings.has_advisory_lints) {
+        text += &format!(
+            "Lints were advisory: they fail only with Rust {ENFORCED_RUST}, or with --enforce-lints.\n"
+        );
+    }
 
     // Several steps may lack the same tool.
     let mut skipped: BTreeSet<String> = findings().flat_map(|it| it.absent.clone()).collect();
@@ -137,6 +143,13 @@ Skipped:
 
         let text = summary(&[outcome("tests", 4), failed], ELAPSED);
         assert!(text.starts_with("FAIL: servers. 2 steps in 2.0 s; 5 tests passed, 2 failed.\n"));
+    }
+
+    #[test]
+    fn advisory_lints_are_named_once() {
+        let mut outcomes = [outcome("format", 0), outcome("clippy", 0)];
+        outcomes.iter_mut().for_each(|outcome| outcome.findings.has_advisory_lints = true);
+        assert_eq!(summary(&outcomes, ELAPSED).matches(ENFORCED_RUST).count(), 1);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::env;
 use std::process::Command;
 
+use crate::lints::Lints;
 use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
@@ -17,6 +18,6 @@ pub(super) fn lint(workspace: &Workspace) -> TaskResult {
     let mut command =
         workspace.cargo(&["clippy", "--quiet", "--manifest-path=xtask/fuzz/Cargo.toml"]);
     command.arg("--target-dir").arg(workspace.scratch().join("fuzz"));
-    command.args(["--", "-D", "warnings"]);
+    command.arg("--").args(Lints::of_clippy(workspace).flags());
     shell::show(command)
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::bench::RAFT_RS_EXAMPLE;
+use crate::lints::Lints;
 use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
@@ -16,7 +17,7 @@ const VIOLATED: i32 = 1;
 /// Lints and runs the example. The correct adapter must hold, and each mistake must be drawn.
 pub(super) fn check(workspace: &Workspace) -> TaskResult {
     let mut lint = cargo(workspace, "clippy");
-    lint.args(["-D", "warnings"]);
+    lint.args(Lints::of_clippy(workspace).flags());
     if !shell::show(lint)? || !shell::show(cargo(workspace, "run"))? {
         return Ok(false);
     }
