@@ -124,7 +124,9 @@ impl<T> Request<T> {
 /// ] {
 ///     match event {
 ///         Event::Committed(batch) => sum += batch.entries().iter().sum::<u64>(),
-///         Event::Proposed { .. } => assert_eq!(sum, 42, "applied before the response"),
+///         Event::Proposed { outcome: Outcome::Committed { .. }, .. } => {
+///             assert_eq!(sum, 42, "applied before the response");
+///         }
 ///         _ => {}
 ///     }
 /// }
