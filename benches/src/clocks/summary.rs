@@ -6,9 +6,12 @@ use clocks::kernel::Kernel;
 
 use super::curve::processor;
 use super::merge::{CRDTS_BY_REFERENCE, HASH_MAP, OURS, PLAIN, VCLOCK};
-use super::messages::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW, SIZES};
+use super::messages::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
 use super::row::{nanoseconds, times};
 use super::{Curve, Messages, Timed, array};
+
+/// Messages are not measured at the last size.
+const SIZES: [usize; 7] = [3, 5, 7, 16, 64, 256, 1024];
 
 /// One of our contenders with its label, followed by its peers.
 type Group = &'static [(&'static str, &'static str)];
@@ -38,11 +41,12 @@ pub fn summary(curve: &Curve, messages: &Messages) -> String {
         [(VECTOR, merges), (ARRAY, merges), (MESSAGE, SIZES.map(|it| messages.of_slots(it)))];
     format!(
         "Our CPU time, and below it each peer's time / ours. Under 1x, the peer wins.\n\
-         {}, {} kernel\n\n{:30}{}{}",
+         {}, {} kernel\n\n{:30}{}{}\n\n\
+         By dots: each (actor, counter) is applied in turn, so no clock is cloned.",
         processor(),
         Kernel::selected(),
         "slots",
-        SIZES.map(|slots| format!("{slots:>8}")).concat(),
+        SIZES.map(|slots| format!("{slots:>7}")).concat(),
         groups.map(|(group, sizes)| lines(group, &sizes)).join("\n"),
     )
 }
@@ -60,7 +64,7 @@ fn lines(group: Group, sizes: &[&[Timed]]) -> String {
                 (Some(own), Some(peer)) => peer.ratio(own).map(|ratio| times(ratio.median)),
                 _ => None,
             };
-            let _ = write!(text, "{:>8}", cell.as_deref().unwrap_or("-"));
+            let _ = write!(text, " {:>6}", cell.as_deref().unwrap_or("-"));
         }
     }
     text

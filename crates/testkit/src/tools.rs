@@ -37,7 +37,10 @@ impl Tool {
             Ok(_) => "another program has this name",
             Err(_) => "not installed",
         };
-        println!("tool absent: {name}: {reason}");
+
+        // A bare "parallel: not installed" would suggest that the tests ran serially.
+        let title = if version.starts_with("GNU ") { version } else { name };
+        println!("tool absent: {title}: {reason}");
         None
     }
 }

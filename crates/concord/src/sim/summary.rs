@@ -16,6 +16,9 @@ const WIDTH_MAX: usize = 80;
 /// The bug that the closing line suggests.
 const SUGGESTED_BUG: &str = "votes-twice-in-a-term";
 
+/// Follows a suggested command, for a reader who has not installed the program.
+const CLONE_HINT: &str = "In a clone, `concord` is `cargo run --`.";
+
 /// The table of results, with a row for each protocol.
 #[derive(Clone, Copy)]
 pub(crate) struct Table {
@@ -90,6 +93,7 @@ pub(super) fn print_closing(reports: &[Report]) {
         say!("\n{}", paint(Tone::Bad, &format!("{runs}, a violation in {violated}.")));
         if let Some(file) = reports.iter().find_map(Report::replay_file) {
             say!("Step through it: concord replay {} --report run.html", file.display());
+            say!("{CLONE_HINT}");
         }
     } else if !unknown.is_empty() {
         let verdict = format!("{runs}, no violation, but no verdict for {unknown}.");
@@ -105,6 +109,7 @@ pub(super) fn print_closing(reports: &[Report]) {
             }
             None => say!("Watch it find a bug: concord sim --weaken {SUGGESTED_BUG}"),
         }
+        say!("{CLONE_HINT}");
     }
 }
 

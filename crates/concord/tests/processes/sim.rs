@@ -218,9 +218,13 @@ fn default_output_fits_one_screen() {
     );
     assert!(lines[0].starts_with("Simulating 13 protocols on 5 nodes"), "{}", output.out);
     assert_eq!(lines.iter().filter(|line| line.ends_with(" holds")).count(), 13, "{}", output.out);
-    for part in
-        ["linearizable", "not linearizable, by design", "260 runs, no violation", "--weaken"]
-    {
+    for part in [
+        "linearizable",
+        "not linearizable, by design",
+        "260 runs, no violation",
+        "--weaken",
+        "cargo run --",
+    ] {
         assert!(output.out.contains(part), "{part}: {}", output.out);
     }
     assert!(!output.out.contains('\u{1b}'), "colours without a terminal");
