@@ -8,6 +8,7 @@
 //! for peers on its client port plus 100.
 
 use std::error::Error;
+use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
@@ -50,6 +51,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         clients_max: 10_000,
     })?;
 
-    println!("redis-cli -p {}", server.address().port());
+    // `println!` would panic if the output is closed, but the other members need this node.
+    _ = writeln!(std::io::stdout(), "redis-cli -p {}", server.address().port());
     Ok(server.wait()?)
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::io::Write;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{env, fs, io, thread};
@@ -54,7 +55,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     thread::spawn(move || probe(&probed, &pause));
     for line in io::stdin().lines() {
         let response = execute(&node, &longest, &line?);
-        println!("{}", response.unwrap_or_else(|error| format!("error: {error}")));
+        // `println!` would panic if the output is closed, but the other members need this node.
+        _ = writeln!(
+            io::stdout(),
+            "{}",
+            response.unwrap_or_else(|error| format!("error: {error}"))
+        );
     }
     Ok(node.shutdown_blocking()?)
 }

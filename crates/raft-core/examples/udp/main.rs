@@ -23,6 +23,7 @@ mod node;
 mod socket;
 
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::ExitCode;
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
         _ => Err(USAGE.into()),
     };
     if let Err(error) = outcome {
-        eprintln!("error: {error}");
+        _ = writeln!(io::stderr(), "error: {error}");
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
@@ -75,7 +76,9 @@ fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
     let waker = socket.waker()?;
     thread::spawn(move || {
         for (number, line) in (1..).zip(io::stdin().lines()) {
-            let Ok(command) = line.inspect_err(|error| eprintln!("line {number}: {error}")) else {
+            let Ok(command) =
+                line.inspect_err(|error| _ = writeln!(io::stderr(), "line {number}: {error}"))
+            else {
                 break;
             };
             if client.send(Request::Propose { id: RequestId(number), command }).is_err() {
@@ -89,30 +92,34 @@ fn serve(id: &str, log: &Path, ports: &[String]) -> Result<(), Failure> {
 
     let mut tail = Tail::new();
     node::run::<Raft<String>>(&config, log, socket, &requests, |event| {
-        print_event(&event);
+        // The other members need this node, even if nobody reads its output.
+        _ = print_event(&event);
         tail.on_event(&event)
     })
 }
 
 /// After a restart, the lines of the latest snapshot are restored, and later ones applied again.
-fn print_event(event: &Event<String>) {
+fn print_event(event: &Event<String>) -> io::Result<()> {
+    let mut out = io::stdout();
     match event {
         Event::Committed(batch) => {
-            batch.entries().iter().for_each(|line| println!("applied: {line}"));
+            batch.entries().iter().try_for_each(|line| writeln!(out, "applied: {line}"))
         }
         Event::Restore { commands, .. } => {
             let lines = commands.batches().flat_map(Batch::entries);
-            lines.for_each(|line| println!("restored: {line}"));
+            lines.try_for_each(|line| writeln!(out, "restored: {line}"))
         }
-        Event::Proposed { outcome: Outcome::Committed { .. }, .. } => println!("ok"),
-        Event::Proposed { outcome: Outcome::Lost { .. }, .. } => println!("error: not committed"),
+        Event::Proposed { outcome: Outcome::Committed { .. }, .. } => writeln!(out, "ok"),
+        Event::Proposed { outcome: Outcome::Lost { .. }, .. } => {
+            writeln!(out, "error: not committed")
+        }
         Event::Proposed { outcome: Outcome::Unknown { .. }, .. } => {
-            println!("error: the outcome is unknown");
+            writeln!(out, "error: the outcome is unknown")
         }
         Event::Refused { request: Request::Propose { .. }, refusal, .. } => {
-            println!("error: {refusal}")
+            writeln!(out, "error: {refusal}")
         }
-        Event::Leader { leader: Some(leader), .. } => println!("leader: {leader}"),
-        _ => {}
+        Event::Leader { leader: Some(leader), .. } => writeln!(out, "leader: {leader}"),
+        _ => Ok(()),
     }
 }

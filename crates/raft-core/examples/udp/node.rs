@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::error::Error;
 use std::hash::{BuildHasher, RandomState};
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
 use std::task::Waker;
@@ -47,7 +48,8 @@ where
     let (log, Recovered { records, torn_bytes }) =
         Log::open(path, node).map_err(|error| format!("{name}: {error}"))?;
     if torn_bytes > 0 {
-        eprintln!(
+        _ = writeln!(
+            io::stderr(),
             "{name}: truncated {torn_bytes} invalid bytes at the end; \
              unless a crash interrupted a write, acknowledged records are lost"
         );
@@ -128,7 +130,8 @@ where
             }
         }
         while let Some(warning) = driver.next_warning() {
-            eprintln!("{}: {warning}", socket.node());
+            // `eprintln!` would panic once the terminal is closed.
+            _ = writeln!(io::stderr(), "{}: {warning}", socket.node());
         }
 
         // Accept requests last, to reuse the capacity freed by completed ones before sleeping.

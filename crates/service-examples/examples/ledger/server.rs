@@ -1,5 +1,7 @@
 //! One node of the ledger, with its HTTP API.
 
+use std::io::Write;
+
 use axum::extract::{Json, Path, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
@@ -43,7 +45,8 @@ pub(crate) async fn serve(config: Config, address: &str) -> Result<(), Box<dyn s
         .route("/cluster-id", get(async |node: App| Json(node.cluster_id())))
         .route("/status", get(async |node: App| Json(node.status())));
     let listener = tokio::net::TcpListener::bind(address).await?;
-    println!("node {} serves http://{address}", node.status().id);
+    // `println!` would panic if the output is closed, but the other members need this node.
+    _ = writeln!(std::io::stdout(), "node {} serves http://{address}", node.status().id);
     tokio::spawn(axum::serve(listener, router.with_state(node.clone())).into_future());
     let handle = node.clone();
     std::thread::spawn(move || (std::io::stdin().lines().count(), handle.shutdown_blocking()));

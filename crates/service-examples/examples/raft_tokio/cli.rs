@@ -69,7 +69,7 @@ async fn start(path: &Path) -> Result<(), Failure> {
     let listener = listener.map_err(|error| format!("cannot listen on {address}: {error}"))?;
 
     let node = Node::recover(identity, identity.config()?, database, SNAPSHOT_ENTRIES)?;
-    eprintln!("{identity} listens on {address}");
+    report!("{identity} listens on {address}");
     node.run(listener, pending(), |_| {}).await
 }
 

@@ -8,7 +8,7 @@ use raft_core::Message;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::{Semaphore, oneshot};
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Failure;
@@ -28,8 +28,8 @@ pub(crate) type Responder = oneshot::Sender<Response>;
 pub(crate) struct Server {
     pub(crate) messages: Receiver<(Identity, Message<Command>)>,
     pub(crate) calls: Receiver<(Request, Responder)>,
-    /// Dropping the server cancels its tasks.
-    _tasks: JoinSet<()>,
+    /// The listener ends only by a panic, its own or a connection's, or when this set is dropped.
+    pub(crate) tasks: JoinSet<Result<(), JoinError>>,
 }
 
 struct Shared {
@@ -48,19 +48,22 @@ impl Server {
 
         let mut tasks = JoinSet::new();
         tasks.spawn(accept(listener, Arc::new(shared)));
-        Self { messages, calls, _tasks: tasks }
+        Self { messages, calls, tasks }
     }
 }
 
-async fn accept(listener: TcpListener, shared: Arc<Shared>) {
+async fn accept(listener: TcpListener, shared: Arc<Shared>) -> Result<(), JoinError> {
     let id = shared.own.id;
     let mut connections = JoinSet::new();
     loop {
-        // Finished tasks count until they are joined, so this waits only if all are running.
-        if connections.len() == CONNECTIONS_MAX {
-            connections.join_next().await;
-        }
-        match listener.accept().await {
+        let accepted = tokio::select! {
+            Some(ended) = connections.join_next() => {
+                ended?;
+                continue;
+            }
+            accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => accepted,
+        };
+        match accepted {
             Ok((stream, address)) => {
                 let shared = Arc::clone(&shared);
                 connections.spawn(async move {
@@ -68,12 +71,12 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
                     if let Err(error) = shared.serve(stream).await
                         && !error.is::<io::Error>()
                     {
-                        eprintln!("{id}: closed the connection from {address}: {error}");
+                        report!("{id}: closed the connection from {address}: {error}");
                     }
                 });
             }
             Err(error) => {
-                eprintln!("{id}: cannot accept a connection: {error}");
+                report!("{id}: cannot accept a connection: {error}");
                 sleep(PING_INTERVAL).await;
             }
         }

@@ -46,10 +46,20 @@
 //! - TLS and authentication. Anyone who reaches a node's port controls the cluster.
 //! - Backups, and recovery after most disks are lost.
 //! - Checks for a data directory that was copied or rolled back. Never start such a directory.
+//! - Detection of damaged files. redb takes damage in its last transaction for a torn write, and
+//!   silently undoes that transaction, even if it was acknowledged.
 //! - Host names, and changes of an address.
 //! - Metrics, rolling upgrades of the commands, and leadership transfer.
 //! - A state larger than memory. Here, Raft keeps the latest snapshot in memory, and requests
 //!   wait while a node reads its whole state for one.
+
+/// Logs a line. `eprintln!` would panic once its terminal or pipe is closed, and end its task.
+macro_rules! report {
+    ($($argument:tt)*) => {{
+        use std::io::Write as _;
+        _ = writeln!(std::io::stderr(), $($argument)*);
+    }};
+}
 
 mod cli;
 mod client;
@@ -75,6 +85,6 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 async fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let result = cli::run(&arguments).await.inspect_err(|error| eprintln!("error: {error}"));
+    let result = cli::run(&arguments).await.inspect_err(|error| report!("error: {error}"));
     ExitCode::from(u8::from(result.is_err()))
 }

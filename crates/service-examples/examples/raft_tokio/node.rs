@@ -85,7 +85,7 @@ impl Node {
         })
     }
 
-    /// Runs until `stop` completes, or the storage fails.
+    /// Runs until `stop` completes, the storage fails, or a task panics.
     pub(crate) async fn run(
         mut self,
         listener: TcpListener,
@@ -129,6 +129,9 @@ impl Node {
                 Some((call, responder)) = server.calls.recv(), if has_room => {
                     self.on_call(call, responder);
                 }
+                // tokio ends only the task that panics. The node would seem healthy without a peer.
+                Some(link) = self.peers.tasks.join_next() => link?,
+                Some(listener) = server.tasks.join_next() => listener??,
                 () = &mut stop => break,
                 () = sleep(wait), if has_room => self.driver.wake(self.clock.now()),
             }
@@ -198,7 +201,7 @@ impl Node {
             }
         }
         while let Some(warning) = self.driver.next_warning() {
-            eprintln!("{}: {warning}", self.identity.id);
+            report!("{}: {warning}", self.identity.id);
         }
         Ok(())
     }

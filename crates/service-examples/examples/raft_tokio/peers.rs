@@ -26,8 +26,8 @@ pub(crate) struct Peers {
     /// The address of a node never changes.
     addresses: BTreeMap<NodeId, SocketAddr>,
     outboxes: BTreeMap<NodeId, Sender<Message<Command>>>,
-    /// Dropping the set cancels its tasks.
-    tasks: JoinSet<()>,
+    /// A link ends only by a panic, or when this set is dropped.
+    pub(crate) tasks: JoinSet<()>,
 }
 
 impl Peers {
@@ -91,7 +91,7 @@ impl Link {
             if self.outage != reason {
                 self.outage = reason;
                 let Identity { id, address, .. } = self.peer;
-                eprintln!("{}: cannot send to {id} at {address}: {error}", self.own.id);
+                report!("{}: cannot send to {id} at {address}: {error}", self.own.id);
             }
         }
     }
@@ -103,7 +103,7 @@ impl Link {
             return Err(format!("that is {found}, and not {}", self.peer).into());
         }
         if self.outage.take().is_some() {
-            eprintln!("{}: reaches {} again", self.own.id, self.peer.id);
+            report!("{}: reaches {} again", self.own.id, self.peer.id);
         }
 
         connection.send(&PeerFrame::Raft(first)).await?;

@@ -15,6 +15,7 @@
 
 mod store;
 
+use std::io::Write;
 use std::process::ExitCode;
 use std::{env, io, thread};
 
@@ -30,7 +31,7 @@ const FILL_BYTES_MAX: usize = 1 << 20;
 type StoreNode = Node<OnDisk<Store>>;
 
 fn main() -> ExitCode {
-    let result = run().inspect_err(|error| eprintln!("{error}"));
+    let result = run().inspect_err(|error| _ = writeln!(io::stderr(), "{error}"));
     ExitCode::from(u8::from(result.is_err()))
 }
 
@@ -58,12 +59,17 @@ fn run() -> Result<(), DiskError> {
         _ => return Err(USAGE.into()),
     })?;
 
-    println!("started");
+    // `println!` would panic if the output is closed, but the other members need this node.
+    _ = writeln!(io::stdout(), "started");
     let handle = node.clone();
     thread::spawn(move || {
         for line in io::stdin().lines().map_while(Result::ok) {
             let response = execute(&handle, &line);
-            println!("{}", response.unwrap_or_else(|error| format!("error: {error}")));
+            _ = writeln!(
+                io::stdout(),
+                "{}",
+                response.unwrap_or_else(|error| format!("error: {error}"))
+            );
         }
         handle.shutdown_blocking()
     });

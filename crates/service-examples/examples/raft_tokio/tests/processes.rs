@@ -35,11 +35,19 @@ async fn history_is_linearizable_through_faults_and_changes() -> Result<(), Fail
     let mut site = Site::new();
     let [first, second, third, fourth] = site.addresses;
     cli::run(&["found", &site.path(first), &first.to_string()]).await?;
-    site.start(first);
+    // Every log line of the first node fails, as after a logout (rust-lang/rust#92989).
+    let (reader, writer) = std::io::pipe()?;
+    drop(reader);
+    site.start_with_log(first, writer.into());
     site.join(second).await?;
     site.change("add-member", 2).await?;
     site.join(third).await?;
     site.change("add-member", 3).await?;
+
+    site.nodes.remove(&third);
+    sleep(SECOND).await;
+    site.start(third);
+    cli::run(&["get", &third.to_string(), "rejoined"]).await?;
 
     let is_done = Arc::new(AtomicBool::new(false));
     let mut clients = JoinSet::new();
@@ -151,9 +159,13 @@ impl Site {
     }
 
     fn start(&mut self, address: SocketAddr) {
+        self.start_with_log(address, Stdio::inherit());
+    }
+
+    fn start_with_log(&mut self, address: SocketAddr, log: Stdio) {
         let mut command = Command::new(env::current_exe().unwrap());
         command.args([TEST, "--exact", "--ignored", "--nocapture"]).stdout(Stdio::null());
-        command.env(NODE_VARIABLE, self.path(address));
+        command.env(NODE_VARIABLE, self.path(address)).stderr(log);
         self.nodes.insert(address, Process(command.spawn().unwrap()));
     }
 
