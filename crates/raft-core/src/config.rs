@@ -61,7 +61,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `last_applied` | none | The state machine is persistent. |
 /// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
 /// | `import_state` | off | A new cluster starts from an existing database. |
-/// | `transfer_log_bytes_max` | 64 MiB | The log grows by more than this during one external snapshot transfer. |
+/// | `transfer_log_bytes_max` | 64 MiB | The log grows by more than this during one snapshot transfer, and by more than an ordinary snapshot. |
 /// | `snapshot_transfer_timeout` | 10 s | Snapshot transfers should survive longer outages, or a slower shared link. |
 /// | `allow_membership_changes` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |

@@ -40,7 +40,7 @@
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
 //! | client requests | `requests`, `reads`, `rounds`, `apply` |
 //! | monitoring | `status`, `diagnostics` |
-//! | log compaction | `snapshots`, `install`, `retention` |
+//! | log compaction | `snapshots`, `send_snapshot`, `install`, `retention` |
 //! | external snapshots | `external`, `views`, `staging` |
 //! | membership changes | `membership` |
 //!
@@ -70,6 +70,7 @@ mod requests;
 mod retention;
 mod rewrite;
 mod rounds;
+mod send_snapshot;
 mod sizing;
 mod slow_start;
 mod snapshots;

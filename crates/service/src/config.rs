@@ -225,8 +225,11 @@ impl Config {
         self
     }
 
-    /// Sets how many bytes of log entries this node keeps in memory while it sends a state on disk
-    /// to a peer. If more is written during the transfer, it starts over. Default: 64 MiB.
+    /// Sets how many bytes of log entries this node keeps in memory while it sends its state to a
+    /// peer. Default: 64 MiB.
+    ///
+    /// If more is written during the transfer of a state on disk, it starts over. For a state in memory,
+    /// the limit is at least the size of a snapshot, and a peer that exceeds it gets a second snapshot.
     pub const fn transfer_log_bytes_max(mut self, bytes_max: usize) -> Self {
         self.transfer_log_bytes_max = bytes_max;
         self

@@ -48,12 +48,15 @@ impl Config {
         self
     }
 
-    /// Sets how many bytes of compacted entries stay in memory for the receiver of an external
-    /// snapshot, or for another responsive follower. The effective value is at least
-    /// [`kept_bytes_max`](Self::kept_bytes_max).
+    /// Sets how many bytes of compacted entries stay in memory for the receiver of a snapshot.
     ///
-    /// If more is written during a transfer, the node warns (`snapshot-transfer-outrun`) and starts
-    /// that transfer again.
+    /// With ordinary snapshots, the effective value is at least the size of the latest snapshot, and
+    /// adds to [`kept_bytes_max`](Self::kept_bytes_max). If more is written during a transfer, the
+    /// follower finishes it, and then gets a newer snapshot.
+    ///
+    /// With external snapshots, the effective value is at least `kept_bytes_max`, and applies to
+    /// other responsive followers too. If more is written during a transfer, the node warns
+    /// (`snapshot-transfer-outrun`) and starts that transfer again.
     #[must_use]
     pub const fn transfer_log_bytes_max(mut self, bytes_max: usize) -> Self {
         self.transfer_log_bytes_max = bytes_max;

@@ -114,6 +114,11 @@ impl Install {
         chunks < IN_FLIGHT_MAX && slow_start.is_none_or(|it| it.allows(chunks, bytes))
     }
 
+    /// Whether the peer has any chunk, or one is on its way.
+    pub(super) fn has_begun(&self) -> bool {
+        self.sent.is_some() || self.held > Index(0)
+    }
+
     /// The offset of the next chunk.
     pub(super) fn previous(&self) -> Index {
         self.sent.unwrap_or_default().max(self.held)

@@ -191,6 +191,14 @@ impl<T: Command> Raft<T> {
         !self.is_rewriting_log() || self.confirm_followers_write(cx)
     }
 
+    /// The progress of each slot, or none if this node does not lead.
+    pub(super) fn peers(&self) -> &[Progress] {
+        match &self.role {
+            RoleState::Leader(leadership) => &leadership.peers,
+            _ => &[],
+        }
+    }
+
     /// Whether a write quorum, including this node, responded within the last election timeout.
     pub(super) fn is_quorum_active(&self, now: Time) -> bool {
         let RoleState::Leader(leadership) = &self.role else {
@@ -392,6 +400,7 @@ impl<T: Command> Raft<T> {
         }
 
         if cx.now() > previous_contact.plus_nanos(silence_ns_max) {
+            progress.advance.0.was_current = false;
             progress.sent_before_silence.0 = progress.next.previous();
             self.pace_transfer(slot, nanos(cx.now().since(previous_contact)), cx.now());
         }
@@ -428,8 +437,7 @@ impl<T: Command> Raft<T> {
                 progress.matches(index);
                 if progress.is_fully_sent(last) {
                     progress.slow_start = None;
-                    progress.advance.0.was_outrun = false;
-                    progress.advance.0.at = None;
+                    progress.advance.0.on_current();
                 } else if has_advanced {
                     progress.advance.0.at = Some(cx.now());
                 }
@@ -442,7 +450,10 @@ impl<T: Command> Raft<T> {
                 // with a higher term can match, and all such entries are skipped in one round trip.
                 let limit = hint.index.min(previous.previous());
                 let shared = self.log.last_index_at_most(hint.term, limit);
-                progress.conflicts(previous, shared);
+                progress.conflicts(previous, shared, self.commit);
+                if progress.next <= self.log.base().index {
+                    progress.advance.0.on_missing_entries(self.members.roster().ids()[slot], cx);
+                }
                 self.detect_lost_entries(slot, round, previous, cx);
             }
         }

@@ -17,7 +17,7 @@ use transport::Time;
 use super::install::Install;
 use super::lost_entries::SuspectedLoss;
 use super::retention::Advance;
-use super::slow_start::{SMALL_BYTES, SlowStart};
+use super::slow_start::{SMALL_BYTES, SlowStart, WINDOW_AFTER_GAP};
 use crate::unhashed::Unhashed;
 use crate::{Index, Position};
 
@@ -94,6 +94,16 @@ impl Progress {
     /// Whether every entry up to `last` has been sent.
     pub(super) const fn is_fully_sent(&self, last: Index) -> bool {
         self.next.0 > last.0 && !matches!(self.mode, Mode::Installing(_))
+    }
+
+    /// The transfer of the snapshot at `position`, unless it would start from the first chunk.
+    pub(super) fn transfer_of(&self, position: Position) -> Option<&Install> {
+        match &self.mode {
+            Mode::Installing(install) if install.position == position && install.has_begun() => {
+                Some(install)
+            }
+            _ => None,
+        }
     }
 
     /// Whether an append with entries may be sent now.
@@ -188,7 +198,7 @@ impl Progress {
     }
 
     /// Handles a rejection of the append at `previous`. A stale rejection is ignored.
-    pub(super) fn conflicts(&mut self, previous: Index, shared: Index) {
+    pub(super) fn conflicts(&mut self, previous: Index, shared: Index, commit: Index) {
         // Only a peer that lost its disk rejects an entry that matched before. Probing it again
         // immediately would loop forever, so leave that to heartbeats: see `lost_entries`.
         let current = previous > self.matched
@@ -199,8 +209,8 @@ impl Progress {
             };
         if current {
             // A gap between regular responses is a lost or overtaken message. It says nothing
-            // about the speed of the link.
-            if shared < mem::take(&mut self.sent_before_silence.0) {
+            // about the speed of the link. But a backlog fills any window, and each gap wastes it.
+            if shared < mem::take(&mut self.sent_before_silence.0) || self.has_backlog(commit) {
                 self.slow_start = Some(SlowStart::INITIAL);
             } else if self.mode == Mode::Streaming && self.in_flight_bytes <= SMALL_BYTES {
                 // Small appends have not shown that the link carries a backlog on time.
@@ -213,6 +223,15 @@ impl Progress {
             // A delayed response must not move `next` below the match index.
             self.next = shared.max(self.matched).next();
         }
+    }
+
+    /// Whether the peer lags behind the quorum by more than a window: committed entries are unsent,
+    /// or are queued behind a window of appends.
+    fn has_backlog(&self, commit: Index) -> bool {
+        // While probing, `next` has moved back, and no longer shows what was sent.
+        let has_unsent = self.mode == Mode::Streaming && self.next <= commit;
+        has_unsent
+            || self.in_flight.get(WINDOW_AFTER_GAP).is_some_and(|append| append.last <= commit)
     }
 
     /// Starts to transfer the snapshot at `position`, unless that transfer is in progress.

@@ -5,26 +5,44 @@
 //!
 //! | follower | a compaction keeps, beyond `kept_bytes_max` |
 //! |---|---|
-//! | receives a snapshot, and advances | the entries after that snapshot |
-//! | has stored no chunk, and has ignored its transfer for an election timeout | the same, unless they outweigh the latest snapshot |
+//! | receives a snapshot, and advances | the entries after that snapshot, unless they outweigh both the latest snapshot and `transfer_log_bytes_max` |
+//! | has stored no chunk, and has ignored its transfer for an election timeout | those entries, unless they outweigh the latest snapshot |
 //! | receives its backlog, and advances | the backlog, unless it outweighs the latest snapshot |
 //! | any other, such as one that is down or has a full disk | nothing, once its response is overdue |
 //!
-//! A follower whose backlog is too heavy is *outrun*, and gets the snapshot that was just taken. If
-//! it is faster than the writes, its next backlog weighs less than that snapshot. So the leader warns
-//! of a follower that is outrun twice in one catch-up, or that had been current.
+//! A follower whose backlog is too heavy is *outrun*, and needs a newer snapshot. A transfer that
+//! advances is finished first, because only a complete snapshot frees the chunks on the follower's
+//! disk. If the follower is faster than the writes, each backlog is lighter than the one before,
+//! until one is retained.
 //!
 //! That reasoning needs a transfer at the rate of the link. Four chunks of small commands do not fill a
 //! long link, so an outrun follower gets them in groups.
+//!
+//! A first snapshot may be old, and one restart is ordinary. So the leader warns of a follower that:
+//!
+//! - is outrun at two compactions of one catch-up, or had been current;
+//! - needs a snapshot without an outage, as when it drops appends because it applies slowly;
+//! - begins a third transfer in one catch-up, as in a restart loop.
+//!
+//! # Invariants
+//!
+//! - Whatever the followers do, a compaction keeps at most `kept_bytes_max`, plus the larger of the
+//!   latest snapshot and `transfer_log_bytes_max`.
+//! - No follower restarts the transfer of another.
 
-use transport::{Context, Time, Warning};
+use core::mem;
+
+use transport::{Context, NodeId, Time, Warning};
 
 use super::diagnostics::WARNING_INTERVAL;
 use super::link_delay::transmit_ns_max;
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::compaction::Snapshot;
-use crate::{Command, Index};
+use crate::{Command, Index, Position};
+
+/// How many transfers one catch-up may begin without a warning.
+const ORDINARY_TRANSFERS_MAX: u8 = 2;
 
 /// A follower's recent progress, which decides what a compaction retains.
 #[derive(Clone, Copy, Debug, Default)]
@@ -34,7 +52,52 @@ pub(super) struct Advance {
     pub(super) at: Option<Time>,
     /// Whether it was outrun since it was last current.
     pub(super) was_outrun: bool,
+    /// Whether it has been current since its latest long silence, so that no outage explains a lag.
+    pub(super) was_current: bool,
+    /// The transfers of which it has stored a chunk since it was last current.
+    transfers: u8,
     warning_due: Time,
+}
+
+impl Advance {
+    /// Ends a catch-up.
+    pub(super) const fn on_current(&mut self) {
+        self.at = None;
+        self.was_outrun = false;
+        self.was_current = true;
+        self.transfers = 0;
+    }
+
+    /// Notes that the follower `id` has reported a lack of compacted entries.
+    #[cold]
+    pub(super) fn on_missing_entries<T: Command>(
+        &mut self,
+        id: NodeId,
+        cx: &mut Context<'_, Raft<T>>,
+    ) {
+        if mem::take(&mut self.was_current) {
+            self.warn(id, cx);
+        }
+    }
+
+    /// Notes that the follower `id` has stored the first chunk of a snapshot.
+    pub(super) fn on_first_chunk<T: Command>(&mut self, id: NodeId, cx: &mut Context<'_, Raft<T>>) {
+        self.transfers = self.transfers.saturating_add(1);
+        if self.transfers > ORDINARY_TRANSFERS_MAX {
+            self.warn(id, cx);
+        }
+    }
+
+    fn warn<T: Command>(&mut self, id: NodeId, cx: &mut Context<'_, Raft<T>>) {
+        if cx.now() >= self.warning_due {
+            self.warning_due = cx.now() + WARNING_INTERVAL;
+            let reason = format_args!(
+                "{id} does not keep up with the writes, and needs a snapshot: check its link, its \
+                 disk and whether it restarts, or write less"
+            );
+            cx.warn(Warning::new("follower-outrun", reason));
+        }
+    }
 }
 
 impl<T: Command> Raft<T> {
@@ -46,36 +109,58 @@ impl<T: Command> Raft<T> {
         limit: Index,
         cx: &mut Context<'_, Self>,
     ) -> Index {
-        let mut keep = limit;
-        let mut is_sending = false;
-        if let RoleState::Leader(leadership) = &self.role {
-            for peer in leadership.peers.iter().filter(|peer| self.is_advancing(peer, cx.now())) {
-                if let Mode::Installing(install) = &peer.mode {
-                    let is_new =
-                        |at: Time| cx.now() <= at.plus_nanos(self.config.election_timeout_ns);
-                    let is_under_way =
-                        install.held > Index(0) || peer.advance.0.at.is_some_and(is_new);
-                    is_sending |= self.is_alive(peer, cx.now())
-                        && (is_under_way || self.fits_snapshot(install.position.index, limit));
-                } else if self.fits_snapshot(peer.matched, limit) {
-                    keep = keep.min(peer.matched);
-                } else if self.fits_snapshot(peer.next.previous(), limit) {
-                    // The entries in flight are needed again only after a loss.
-                    keep = keep.min(peer.next.previous());
-                }
+        let mut keep = self.retain_for_transfers(limit, cx.now());
+        for peer in self.peers().iter().filter(|peer| self.is_advancing(peer, cx.now())) {
+            if matches!(peer.mode, Mode::Installing(_)) {
+                continue;
             }
-        }
-
-        match &self.snapshots.sending {
-            Some(sending) if is_sending => keep = keep.min(sending.position.index),
-            // The snapshot may be as large as the whole state, so it is released.
-            _ => self.snapshots.sending = None,
+            if self.fits_snapshot(peer.matched, limit) {
+                keep = keep.min(peer.matched);
+            } else if self.fits_snapshot(peer.next.previous(), limit) {
+                // The entries in flight are needed again only after a loss.
+                keep = keep.min(peer.next.previous());
+            }
         }
 
         for slot in 0..self.members.roster().ids().len() {
             self.warn_if_outrun(slot, keep, cx);
         }
         keep
+    }
+
+    /// Lowers `limit` for the transfers within the cap. Releases the snapshots of stalled transfers,
+    /// since each may be as large as the whole state.
+    fn retain_for_transfers(&mut self, limit: Index, now: Time) -> Index {
+        let mut outrun = mem::take(&mut self.snapshots.outrun);
+        outrun.retain(|snapshot| self.has_advancing_transfer(snapshot.position, limit, now));
+        self.snapshots.outrun = outrun;
+
+        let Some(position) = self.snapshots.sending.as_ref().map(|sending| sending.position) else {
+            return limit;
+        };
+        if !self.has_advancing_transfer(position, limit, now) {
+            self.snapshots.sending = None;
+            return limit;
+        }
+
+        let oldest = self.log.retention_start(limit, self.config.transfer_log_bytes_max);
+        if position.index >= oldest || self.fits_snapshot(position.index, limit) {
+            return limit.min(position.index);
+        }
+        self.snapshots.outrun.extend(self.snapshots.sending.take());
+        limit
+    }
+
+    fn has_advancing_transfer(&self, position: Position, limit: Index, now: Time) -> bool {
+        let is_new = |at: Time| now <= at.plus_nanos(self.config.election_timeout_ns);
+        self.peers().iter().any(|peer| {
+            peer.transfer_of(position).is_some_and(|install| {
+                let is_under_way = install.held > Index(0) || peer.advance.0.at.is_some_and(is_new);
+                self.is_advancing(peer, now)
+                    && self.is_alive(peer, now)
+                    && (is_under_way || self.fits_snapshot(position.index, limit))
+            })
+        })
     }
 
     fn is_advancing(&self, peer: &Progress, now: Time) -> bool {
@@ -101,25 +186,29 @@ impl<T: Command> Raft<T> {
 
     fn warn_if_outrun(&mut self, slot: usize, keep: Index, cx: &mut Context<'_, Self>) {
         let id = self.members.roster().ids()[slot];
-        let is_outrun = self.progress_of(id).is_some_and(|peer| {
-            peer.next <= keep
-                && !matches!(peer.mode, Mode::Installing(_))
-                && self.is_advancing(peer, cx.now())
-        });
+        let is_outrun =
+            self.progress_of(id).is_some_and(|peer| self.is_outrun(peer, keep, cx.now()));
         let (true, RoleState::Leader(leadership)) = (is_outrun, &mut self.role) else {
             return;
         };
 
         let Progress { advance, slow_start, .. } = &mut leadership.peers[slot];
         let advance = &mut advance.0;
-        if (advance.was_outrun || slow_start.is_none()) && cx.now() >= advance.warning_due {
-            advance.warning_due = cx.now() + WARNING_INTERVAL;
-            let reason = format_args!(
-                "{id} does not keep up with the writes, and needs a snapshot: check its link and \
-                 its disk, or write less"
-            );
-            cx.warn(Warning::new("follower-outrun", reason));
+        if advance.was_outrun || slow_start.is_none() {
+            advance.warn(id, cx);
         }
         advance.was_outrun = true;
+    }
+
+    /// Whether a compaction up to `keep` discards entries that a running follower will need.
+    fn is_outrun(&self, peer: &Progress, keep: Index, now: Time) -> bool {
+        let Mode::Installing(install) = &peer.mode else {
+            return peer.next <= keep && self.is_advancing(peer, now);
+        };
+
+        // The leader also offers snapshots to a follower that is down, which is not slow.
+        let is_responsive = now <= peer.last_contact.plus_nanos(self.config.election_timeout_ns);
+        let is_storing = install.held != Index(0) && self.is_advancing(peer, now);
+        install.position.index < keep && (is_responsive || is_storing)
     }
 }

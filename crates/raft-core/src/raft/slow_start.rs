@@ -6,6 +6,7 @@
 //! |---|---|
 //! | a term or a snapshot transfer begins, or entries were lost during a long silence | one message |
 //! | a current peer loses entries while only small ones are in flight | likewise |
+//! | a gap while the peer lags behind the commit index by more than a window | likewise, or the copies would crowd out its backlog |
 //! | any other gap | at most ten messages, because a gap wastes all that are queued behind it |
 //! | a large message is acknowledged, and responses are regular | grows by one, so it doubles per round trip |
 //! | a response ends a long silence | is halved; it is at least two if clients wrote half a message since the last such response |
@@ -24,6 +25,10 @@ use crate::{Command, Index};
 /// Any number of messages may be in flight, up to this total size.
 pub(super) const SMALL_BYTES: usize = 64 << 10;
 
+/// A larger window wastes more after a loss. A smaller one slows the recovery on a link that only
+/// reorders, where gaps are frequent.
+pub(super) const WINDOW_AFTER_GAP: usize = 10;
+
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct SlowStart {
     window: usize,
@@ -35,9 +40,7 @@ pub(super) struct SlowStart {
 
 impl SlowStart {
     pub(super) const INITIAL: Self = Self { window: 1, is_late: false, log_end: None };
-    /// A larger window wastes more after a loss. A smaller one slows the recovery on a link that
-    /// only reorders, where gaps are frequent.
-    pub(super) const AFTER_GAP: Self = Self { window: 10, ..Self::INITIAL };
+    pub(super) const AFTER_GAP: Self = Self { window: WINDOW_AFTER_GAP, ..Self::INITIAL };
 
     /// Notes that a message was lost or overtaken.
     pub(super) fn on_gap(&mut self) {

@@ -1,5 +1,5 @@
-//! Log compaction (§7): taking snapshots, and sending them to followers that need compacted
-//! entries.
+//! Log compaction (§7): taking snapshots, and installing those that a peer sends with
+//! `send_snapshot`.
 //!
 //! | partial snapshot | chunks come from | when it is complete |
 //! |---|---|---|
@@ -27,10 +27,8 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use transport::{Context, NodeId, RequestId, Time, Token, Warning};
+use transport::{Context, NodeId, RequestId, Token, Warning};
 
-use super::appends::{Outgoing, empty_part, next_part};
-use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::Snapshot;
@@ -40,15 +38,15 @@ use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
 
-/// How many small chunks may count as one in the window of an outrun peer: see `retention`.
-const GROUP_CHUNKS_MAX: usize = 16;
-
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Snapshots<T> {
     pub(super) newest: Option<Arc<Snapshot<T>>>,
     /// The snapshot being sent to peers. A newer one does not replace it during a transfer, or a
-    /// slow peer might never receive a complete snapshot.
+    /// slow peer might never receive a complete snapshot. While it is sent, the log continues from it.
     pub(super) sending: Option<Arc<Snapshot<T>>>,
+    /// Older snapshots whose transfers are being finished, although the entries after them are
+    /// compacted: see `retention`. There is at most one for each peer.
+    pub(super) outrun: Vec<Arc<Snapshot<T>>>,
     taking: Option<PartialSnapshot<T>>,
     /// The highest index of a local snapshot that was left incomplete.
     abandoned: Index,
@@ -133,6 +131,7 @@ impl<T> Snapshots<T> {
         Self {
             newest: newest.map(Arc::new),
             sending: None,
+            outrun: Vec::new(),
             taking: None,
             abandoned: Index(0),
             incoming: None,
@@ -354,136 +353,6 @@ impl<T: Command> Raft<T> {
         self.log.compact(keep);
         self.members.compact(self.log.base().index);
         self.durability.compacted(to);
-    }
-}
-
-/// Sending snapshots.
-impl<T: Command> Raft<T> {
-    /// Whether a snapshot is being sent to a live peer.
-    fn is_sending(&self, now: Time) -> bool {
-        let RoleState::Leader(leadership) = &self.role else {
-            return false;
-        };
-        let mut peers = leadership.peers.iter();
-        peers.any(|peer| matches!(peer.mode, Mode::Installing(_)) && self.is_alive(peer, now))
-    }
-
-    /// Sends a peer the next chunks, as far as its window allows.
-    #[cold]
-    pub(super) fn send_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
-        if self.config.has_external_snapshots() {
-            return self.send_view(slot, cx);
-        }
-
-        // A transfer keeps its snapshot as long as the log continues from there.
-        let base = self.log.base().index;
-        let is_useful = |snapshot: &Arc<Snapshot<T>>| snapshot.position.index >= base;
-        if !self.snapshots.sending.as_ref().is_some_and(is_useful) || !self.is_sending(cx.now()) {
-            self.snapshots.sending.clone_from(&self.snapshots.newest);
-        }
-
-        let (Some(snapshot), RoleState::Leader(leadership)) =
-            (&self.snapshots.sending, &mut self.role)
-        else {
-            return;
-        };
-        let round = leadership.round;
-        let (Some(progress), Some(&peer)) =
-            (leadership.peers.get_mut(slot), self.members.roster().ids().get(slot))
-        else {
-            return;
-        };
-        progress.install(snapshot.position, cx.now());
-        let Mode::Installing(install) = &mut progress.mode else {
-            return;
-        };
-
-        let end = snapshot.commands.last().index;
-        let sent_before = install.previous();
-        let group_chunks = if progress.advance.0.was_outrun { GROUP_CHUNKS_MAX } else { 1 };
-        while install.may_send(end, progress.slow_start) {
-            let mut sent = install.previous();
-            let mut bytes = 0_usize;
-            for _ in 0..group_chunks {
-                let Outgoing { message, last, weight_bytes } =
-                    next_part(snapshot, sent, &self.config, &self.sizer, self.term, round);
-                cx.send_early(peer, message);
-                sent = last;
-                bytes = bytes.saturating_add(weight_bytes);
-                if sent >= end || bytes.saturating_add(weight_bytes) > self.config.append_bytes_max
-                {
-                    break;
-                }
-            }
-            install.sent(sent, bytes);
-        }
-        if install.previous() > sent_before {
-            self.heartbeat_after_chunk(cx.now());
-        }
-    }
-
-    /// Requests the peer's offset in a stalled transfer: see `install`.
-    #[cold]
-    pub(super) fn probe_snapshot(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
-        if self.config.has_external_snapshots() {
-            return self.probe_view(slot, cx);
-        }
-
-        // Switches to the latest snapshot if the previous one was released.
-        self.send_snapshot(slot, cx);
-        let (Some(snapshot), RoleState::Leader(leadership)) =
-            (&self.snapshots.sending, &mut self.role)
-        else {
-            return;
-        };
-
-        // A new round distinguishes the probe's response from responses to earlier chunks.
-        leadership.begin_round(cx.now());
-        let round = leadership.round;
-        if let Some(Mode::Installing(install)) =
-            leadership.peers.get_mut(slot).map(|it| &mut it.mode)
-            && let Some(&peer) = self.members.roster().ids().get(slot)
-        {
-            install.probed(round, cx.now());
-            cx.send_early(peer, empty_part(snapshot, install.previous(), self.term, round));
-        }
-    }
-
-    #[cold]
-    pub(super) fn on_snapshot_reply(
-        &mut self,
-        slot: usize,
-        round: u64,
-        position: Position,
-        held: Index,
-        cx: &mut Context<'_, Self>,
-    ) {
-        if !self.record_response(slot, round, cx) {
-            return;
-        }
-
-        if self.config.has_external_snapshots()
-            && let Some(&peer) = self.members.roster().ids().get(slot)
-        {
-            self.on_view_reply(peer, round, held, cx);
-        } else if let RoleState::Leader(leadership) = &mut self.role
-            && let Some(progress) = leadership.peers.get_mut(slot)
-            && let Mode::Installing(install) = &mut progress.mode
-        {
-            // Unlike the response to a heartbeat, this one has waited for the peer's disk.
-            progress.advance.0.at = Some(cx.now());
-            if install.position == position {
-                let has_advanced = held > install.held;
-                install.on_response(round, held, cx.now());
-                if has_advanced {
-                    progress.widen_window();
-                }
-                self.send_snapshot(slot, cx);
-            }
-        }
-
-        // The response echoes a round, so it may have confirmed a read.
-        self.complete_reads(cx);
     }
 }
 

@@ -19,6 +19,7 @@ const SHAPE: Shape =
     Shape { latency: Duration::from_millis(20), ..Shape::new(Sharing::Separate, 100) };
 const STATE_ROWS: u64 = 400;
 const KEPT_ROWS: u64 = 30;
+const TRANSFER_LOG_ROWS: u64 = 670;
 
 type Net = Links<Watched>;
 
@@ -33,14 +34,26 @@ fn rows(message: &Message<Row>) -> usize {
 
 /// The leader commits alone, so that writes may exceed the rate of the links.
 fn start() -> Net {
+    start_with(&[REMOTE], TRANSFER_LOG_ROWS)
+}
+
+fn start_with(learners: &[NodeId], transfer_log_rows: u64) -> Net {
     let config = |id| {
         let config = if id == LEADER { Config::new(id, [id]) } else { Config::joining(id) };
-        config.unwrap().allow_membership_changes().kept_bytes_max(KEPT_ROWS as usize * ROW_BYTES)
+        config
+            .unwrap()
+            .allow_membership_changes()
+            .kept_bytes_max(KEPT_ROWS as usize * ROW_BYTES)
+            .transfer_log_bytes_max(transfer_log_rows as usize * ROW_BYTES)
     };
-    let mut cluster = Cluster::<Watched>::new([LEADER, REMOTE], config).start().unwrap();
+    let mut cluster =
+        Cluster::<Watched>::new([&[LEADER], learners].concat(), config).start().unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
 
-    let members = raft_core::Members::majority([LEADER]).unwrap().with_learners([REMOTE]).unwrap();
+    let members = raft_core::Members::majority([LEADER])
+        .unwrap()
+        .with_learners(learners.iter().copied())
+        .unwrap();
     cluster.request(LEADER, Request::Change { id: ID, members: members.into() }).unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
     Links::new(cluster, SHAPE, |message| 50 + rows(message) * ROW_BYTES)
@@ -68,7 +81,8 @@ fn write(net: &mut Net, count: u64, load_percent: u32) -> u64 {
 
             let status = raft(net, LEADER).status();
             let retained = index.0 - status.first.previous().0;
-            let is_installing = matches!(status.peers[0].state, PeerState::Installing { .. });
+            let is_installing =
+                status.peers.iter().any(|it| matches!(it.state, PeerState::Installing { .. }));
             assert!(is_installing || retained <= STATE_ROWS + KEPT_ROWS, "{retained} entries");
             retained_max = retained_max.max(retained);
         }
@@ -127,8 +141,8 @@ fn status_shows_extended_election_timeout() {
 }
 
 #[test]
-fn only_silence_restarts_slow_start() {
-    for (silence_ms, resent) in [(0, 50), (100, 10)] {
+fn silence_or_backlog_restarts_slow_start() {
+    for (silence_ms, appends, resent) in [(0, 1, 50), (100, 1, 10), (0, 10, 50), (0, 25, 10)] {
         let config = |id| Config::new(id, IDS).unwrap();
         let mut cluster = Cluster::<Watched>::new(IDS, config).start().unwrap();
         cluster.wake(LEADER).unwrap();
@@ -139,9 +153,12 @@ fn only_silence_restarts_slow_start() {
         let message = cluster.inject(REMOTE, LEADER, heartbeat).unwrap().remove(0);
 
         cluster.partition(&[REMOTE]);
-        (0..50).for_each(|_| {
-            cluster.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap()
-        });
+        for _ in 0..appends {
+            for _ in 0..50 / appends {
+                cluster.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
+            }
+            cluster.settle().unwrap();
+        }
         cluster.run(Duration::from_millis(silence_ms)).unwrap();
         cluster.heal();
         assert_eq!(cluster.running(LEADER).unwrap().raft.commit_index(), Index(51));
@@ -190,4 +207,115 @@ fn unanswered_transfer_retains_at_most_one_snapshot() {
 
     let retained = write(&mut net, 4 * STATE_ROWS, 80);
     assert!(retained <= STATE_ROWS + KEPT_ROWS, "{retained} entries");
+}
+
+#[test]
+fn transfer_retains_the_larger_of_snapshot_and_limit() {
+    for (transfer_log_rows, intervals) in [(0, 1), (2 * STATE_ROWS, 2)] {
+        let mut net = start_with(&[REMOTE], transfer_log_rows);
+        net.stop(REMOTE);
+        write(&mut net, STATE_ROWS + 10, 80);
+        net.restart(REMOTE).unwrap();
+        net.run_for(Duration::from_secs(1));
+
+        assert_eq!(write(&mut net, 4 * STATE_ROWS, 1_000), intervals * STATE_ROWS);
+        assert!(raft(&net, REMOTE).snapshot().is_none(), "the first transfer continues");
+        assert_eq!(net.running(LEADER).unwrap().warnings, ["follower-outrun"]);
+    }
+}
+
+#[test]
+fn staggered_slow_followers_finish_their_own_snapshots() {
+    let learners = [NodeId(2), REMOTE];
+    let mut net = start_with(&learners, 0);
+    learners.into_iter().for_each(|id| net.stop(id));
+    write(&mut net, STATE_ROWS + 10, 80);
+
+    let offered = learners.map(|id| {
+        let position = raft(&net, LEADER).snapshot().unwrap().position();
+        net.restart(id).unwrap();
+        net.run_for(Duration::from_millis(600));
+        write(&mut net, 2 * STATE_ROWS, 2_000);
+        position
+    });
+    for (id, position) in learners.into_iter().zip(offered) {
+        net.time_until(Duration::from_secs(10), |net| raft(net, id).snapshot().is_some()).unwrap();
+        assert_eq!(raft(&net, id).snapshot().unwrap().position(), position);
+    }
+
+    net.run_for(Duration::from_secs(10));
+    assert!(learners.iter().all(|&id| raft(&net, id).applied() == raft(&net, LEADER).applied()));
+    assert!(!holds_outrun_snapshot(&net));
+}
+
+fn holds_outrun_snapshot(net: &Net) -> bool {
+    !format!("{:?}", raft(net, LEADER)).contains(" outrun: []")
+}
+
+fn outrun_during_transfer() -> Net {
+    let mut net = after_outage(STATE_ROWS + 10);
+    net.run_for(Duration::from_secs(1));
+    write(&mut net, 2 * STATE_ROWS, 2_000);
+    assert!(holds_outrun_snapshot(&net));
+    net
+}
+
+#[test]
+fn failed_follower_releases_its_outrun_snapshot() {
+    let mut net = outrun_during_transfer();
+    net.stop(REMOTE);
+    net.run_for(Duration::from_secs(30));
+    write(&mut net, STATE_ROWS, 80);
+    assert!(!holds_outrun_snapshot(&net));
+}
+
+#[test]
+fn restarted_follower_gets_the_newest_snapshot() {
+    let mut net = outrun_during_transfer();
+    net.stop(REMOTE);
+    net.restart(REMOTE).unwrap();
+    net.time_until(Duration::from_secs(10), |net| raft(net, REMOTE).snapshot().is_some()).unwrap();
+    let [sent, installed] =
+        [LEADER, REMOTE].map(|id| raft(&net, id).snapshot().unwrap().position());
+    assert_eq!(installed, sent);
+}
+
+#[test]
+fn second_restart_during_transfers_causes_warning() {
+    let mut net = after_outage(STATE_ROWS + 10);
+    for expected in [&[][..], &[], &["follower-outrun"]] {
+        net.run_for(Duration::from_secs(2));
+        assert_eq!(net.running(LEADER).unwrap().warnings, expected);
+        net.stop(REMOTE);
+        net.run_for(Duration::from_secs(40));
+        net.restart(REMOTE).unwrap();
+    }
+}
+
+/// A throttled follower drops appends, so that each heartbeat reveals a gap.
+#[test]
+fn gap_in_backlog_resends_one_message() {
+    let mut net = start();
+    net.set_rate(10_000);
+    net.drop_if(|it| rows(&it.message) > 0);
+    for _ in 0..1_000 {
+        net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
+        net.run_for(Duration::from_micros(100));
+    }
+    net.run_for(Duration::from_secs(1));
+
+    let before = net.sent_bytes();
+    let round_trips = 20;
+    net.run_for(2 * SHAPE.latency * round_trips);
+    let mebibytes = (net.sent_bytes() - before) >> 20;
+    assert!((1..=round_trips as usize).contains(&mebibytes), "{mebibytes} MiB were sent");
+}
+
+#[test]
+fn throttled_follower_that_needs_snapshot_causes_warning() {
+    let mut net = start();
+    net.run_for(Duration::from_secs(1));
+    net.drop_if(|it| matches!(it.message, Message::Append { .. }) && rows(&it.message) > 0);
+    write(&mut net, STATE_ROWS + 50, 80);
+    assert_eq!(net.running(LEADER).unwrap().warnings, ["follower-outrun"]);
 }
