@@ -19,4 +19,5 @@ mod served;
 mod shutdown;
 mod slow_machine;
 mod state;
+mod unwell_follower;
 mod wall_clock;
