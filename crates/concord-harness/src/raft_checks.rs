@@ -9,11 +9,12 @@
 //! | `acknowledged-is-durable`, `acknowledged-is-kept`, `vote-is-durable` | see `acknowledgements` | after every step |
 //! | `pre-vote`, `election-quorum`, `commit-quorum`, `match-index`, `membership-change`, `check-quorum` | see `leaders` | after every step |
 //! | `echoed-round` | see `rounds` | at every message |
-//! | `bounded-log` | see `bounded_log` | under load after the faults, and at the end |
+//! | `bounded-log` | see `bounded_log` | under load after the faults, and at the end; [`RetentionCap`] checks each compaction |
 
 mod acknowledgements;
 mod bounded_log;
 mod leaders;
+mod retention;
 mod rounds;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
@@ -24,6 +25,7 @@ use transport::NodeId;
 use self::acknowledgements::Acknowledgements;
 use self::bounded_log::BoundedLog;
 use self::leaders::Leaders;
+pub use self::retention::RetentionCap;
 use self::rounds::Rounds;
 use super::disks::DiskChecks;
 use super::violations;

@@ -23,7 +23,7 @@ use concord_harness::case::{Case, nanos};
 use concord_harness::clients::Clients;
 use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
-use concord_harness::raft_checks::membership;
+use concord_harness::raft_checks::{RetentionCap, membership};
 use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::{About, SeedRun, System};
 use raft_core::Members;
@@ -97,6 +97,18 @@ pub(crate) struct Limits {
     quorum_loss_ms: Option<u64>,
     #[serde(default)]
     small: SmallLimits,
+}
+
+impl Limits {
+    const fn kept_bytes_max(&self) -> usize {
+        if self.snapshot_entries < 10 { 0 } else { 1_000 }
+    }
+
+    /// `None` with the default cap, which no run reaches.
+    fn retention_cap(&self) -> Option<RetentionCap> {
+        let bytes_max = self.transfer_log_bytes_max.or(self.small.transfer_log_bytes_max)?;
+        Some(RetentionCap::new(self.kept_bytes_max(), bytes_max))
+    }
 }
 
 /// The default for replay files without this limit. No run reaches it.
@@ -193,9 +205,9 @@ impl System for Raft {
             .and_then(|raft| raft.requests_max(limits.requests_max))
             .map_err(TestbedError::new)?
             .outcome_timeout(Duration::from_millis(limits.outcome_timeout_ms))
-            .kept_bytes_max(if limits.snapshot_entries < 10 { 0 } else { 1_000 });
+            .kept_bytes_max(limits.kept_bytes_max());
 
-        let mut raft = raft;
+        let mut raft = limits.small.apply_to_raft(raft).map_err(TestbedError::new)?;
         if limits.is_operated && !limits.has_fixed_members {
             raft = raft.allow_membership_changes();
         }
@@ -210,7 +222,6 @@ impl System for Raft {
             raft = raft.transfer_log_bytes_max(bytes_max).snapshot_transfer_timeout(Duration::ZERO);
         }
 
-        let raft = limits.small.apply_to_raft(raft).map_err(TestbedError::new)?;
         let kv = kv::Config::new(raft)
             .sessions_max(limits.sessions_max)
             .and_then(|config| config.snapshot_entries(limits.snapshot_entries))
@@ -253,7 +264,7 @@ impl System for Raft {
 
         let is_caught_up = Rc::clone(&workload.is_caught_up);
         let quorum_loss = limits.quorum_loss_ms.map(|_| Rc::clone(&workload.quorum_loss));
-        (workload, Invariants::new(limits.snapshot_entries, contacts, is_caught_up, quorum_loss))
+        (workload, Invariants::new(limits, contacts, is_caught_up, quorum_loss))
     }
 
     fn rows(kv: &KvNode) -> Vec<Row> {

@@ -14,7 +14,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use concord_harness::raft_checks::{RaftChecks, broken};
+use concord_harness::raft_checks::{RaftChecks, RetentionCap, broken};
 use concord_harness::situations::Situations;
 use kv::{Command, Kv, Machine};
 use raft_core::invariants::{
@@ -25,6 +25,7 @@ use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
+use super::Limits;
 use super::contacts::Contacts;
 use super::quorum_loss::{Phase, QuorumLoss};
 use super::transfers::Transfers;
@@ -42,6 +43,7 @@ pub(crate) struct Invariants {
     transfers: Transfers,
     situations: Situations,
     checks: RaftChecks<KvNode, Command>,
+    retention_cap: Option<RetentionCap>,
     /// The number of entries after which a node takes a snapshot.
     snapshot_entries: u64,
     /// Shared with the stale-read detector.
@@ -57,7 +59,7 @@ pub(crate) struct Invariants {
 
 impl Invariants {
     pub(super) fn new(
-        snapshot_entries: u64,
+        limits: &Limits,
         contacts: Rc<RefCell<Contacts>>,
         is_caught_up: Rc<Cell<bool>>,
         quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
@@ -70,7 +72,8 @@ impl Invariants {
             transfers: Transfers::default(),
             situations: Situations::default(),
             checks: RaftChecks::new(KvNode::raft),
-            snapshot_entries,
+            retention_cap: limits.retention_cap(),
+            snapshot_entries: limits.snapshot_entries,
             contacts,
             is_caught_up: Some(is_caught_up),
             quorum_loss,
@@ -179,6 +182,9 @@ impl Observer<KvNode> for Invariants {
         if let Some(kv) = cluster.process(node) {
             self.observe(kv.raft())?;
             self.check_growth(node, kv, cluster)?;
+            if let Some(cap) = &mut self.retention_cap {
+                cap.after_step(kv.raft())?;
+            }
             self.contacts.borrow_mut().after_step(kv.raft(), cluster.now())?;
             match kv {
                 KvNode::InMemory(kv, _) => self.count_snapshots(node, kv),

@@ -25,6 +25,8 @@ pub(super) struct SmallLimits {
     lease_duration_ms: Option<u64>,
     /// The election delay of the first node.
     election_delay_ms: Option<u64>,
+    /// Applies to ordinary snapshots. External ones have a limit of their own.
+    pub(super) transfer_log_bytes_max: Option<usize>,
 }
 
 impl SmallLimits {
@@ -37,6 +39,7 @@ impl SmallLimits {
             disk_timeout_ms: sometimes(choices, 4, 100),
             lease_duration_ms: sometimes(choices, 8, 40),
             election_delay_ms: sometimes(choices, 8, 200),
+            transfer_log_bytes_max: sometimes(choices, 2, 200),
         }
     }
 
@@ -46,6 +49,9 @@ impl SmallLimits {
     ) -> Result<raft_core::Config, raft_core::ConfigError> {
         if let Some(bytes_max) = self.open_bytes_max {
             config = config.open_bytes_max(bytes_max)?;
+        }
+        if let Some(bytes_max) = self.transfer_log_bytes_max {
+            config = config.transfer_log_bytes_max(bytes_max);
         }
         if let Some(bytes_max) = self.append_bytes_max {
             config = config.append_bytes_max(bytes_max)?;

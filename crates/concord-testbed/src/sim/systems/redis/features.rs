@@ -64,6 +64,8 @@ pub(crate) struct Features {
     pub(super) memory: Option<(usize, String)>,
     /// The number of entries after which a snapshot is due.
     pub(super) snapshot_entries: Option<u64>,
+    /// A transfer retains no more of the log than the size of a snapshot.
+    pub(super) small_retention: bool,
     /// The size of a snapshot's commands and of Raft's messages.
     pub(super) part_bytes: Option<usize>,
     /// Commands are limited to [`COMMAND_BYTES_MAX`], and some come close to it or exceed it.
@@ -151,6 +153,7 @@ impl Features {
             // Comparison entries advance log time. If every run had them, they would hide late
             // leases.
             comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
+            small_retention: choices.choose(2) == 1,
             ..Self::default()
         }
     }
@@ -185,6 +188,9 @@ impl Features {
             .kept_bytes_max(0);
         if let Some(bytes) = self.part_bytes {
             raft = raft.append_bytes_max(bytes)?.appends_in_flight_max(2)?;
+        }
+        if self.small_retention {
+            raft = raft.transfer_log_bytes_max(0);
         }
         if self.large_values {
             raft = raft.command_bytes_max(COMMAND_BYTES_MAX)?;

@@ -13,7 +13,7 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use concord_harness::raft_checks::{RaftChecks, broken};
+use concord_harness::raft_checks::{RaftChecks, RetentionCap, broken};
 use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
 use raft_core::invariants::InvariantChecker;
@@ -39,6 +39,7 @@ const STATES_MAX: usize = 8;
 pub(crate) struct Replicas {
     checker: InvariantChecker<Command>,
     checks: RaftChecks<Node, Command>,
+    retention_cap: Option<RetentionCap>,
     model: Rc<RefCell<Model>>,
     past: StateCache,
     leases: Leases,
@@ -121,6 +122,7 @@ impl Replicas {
         Self {
             checker: InvariantChecker::new().any_snapshot_layout(),
             checks: RaftChecks::new(Node::raft),
+            retention_cap: features.small_retention.then(|| RetentionCap::new(0, 0)),
             model,
             past,
             leases,
@@ -301,6 +303,9 @@ impl Observer<Node> for Replicas {
         let Some(node) = node else { return Ok(()) };
         self.checker.observe(node.raft()).map_err(broken)?;
         self.checks.after_step(id, &self.checker, cluster)?;
+        if let Some(cap) = &mut self.retention_cap {
+            cap.after_step(node.raft())?;
+        }
         self.advance(node, cluster)?;
         self.check_node(id, node, cluster.is_thorough())?;
         self.check_comparisons(id, node)?;
