@@ -40,7 +40,7 @@
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
 //! | client requests | `requests`, `reads`, `rounds`, `apply` |
 //! | monitoring | `status`, `diagnostics` |
-//! | log compaction | `snapshots`, `send_snapshot`, `install`, `retention` |
+//! | log compaction | `snapshots`, `send_snapshot`, `install`, `chunk_groups`, `retention` |
 //! | external snapshots | `external`, `views`, `staging` |
 //! | membership changes | `membership` |
 //!
@@ -50,6 +50,7 @@
 mod appends;
 mod apply;
 mod catch_up;
+mod chunk_groups;
 mod congestion;
 mod diagnostics;
 pub(crate) mod durability;

@@ -14,13 +14,14 @@
 
 use transport::Time;
 
+use super::chunk_groups::Groups;
 use super::link_delay::transmit_ns_max;
 use super::slow_start::SlowStart;
 use crate::{Index, Position};
 
 /// The maximum number of unacknowledged chunks. It is small so that they do not delay heartbeats
 /// and appends.
-const IN_FLIGHT_MAX: usize = 4;
+pub(super) const IN_FLIGHT_MAX: usize = 4;
 
 /// The state of a snapshot transfer to one peer. Offsets count commands, from 1.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -38,6 +39,7 @@ pub(super) struct Install {
     probe: Option<Probe>,
     /// When the transfer began, advanced, or was last probed.
     pub(super) advanced_at: Time,
+    pub(super) groups: Groups,
 }
 
 /// An empty chunk whose response shows whether earlier chunks were lost.
@@ -58,6 +60,7 @@ impl Install {
             part_bytes: 0,
             probe: None,
             advanced_at: now,
+            groups: Groups::INITIAL,
         }
     }
 
@@ -126,7 +129,7 @@ impl Install {
 
     /// The size of a full window of the largest chunks.
     pub(super) const fn window_bytes(&self) -> usize {
-        self.part_bytes.saturating_mul(IN_FLIGHT_MAX)
+        self.part_bytes.saturating_mul(IN_FLIGHT_MAX * self.groups.width)
     }
 
     /// How long one chunk may occupy the link. Meanwhile the peer receives no heartbeat, and so

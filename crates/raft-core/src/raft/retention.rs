@@ -15,8 +15,7 @@
 //! disk. If the follower is faster than the writes, each backlog is lighter than the one before,
 //! until one is retained.
 //!
-//! That reasoning needs a transfer at the rate of the link. Four chunks of small commands do not fill a
-//! long link, so an outrun follower gets them in groups.
+//! That reasoning needs a transfer at the rate of the link: see `chunk_groups`.
 //!
 //! A first snapshot may be old, and one restart is ordinary. So the leader warns of a follower that:
 //!

@@ -14,14 +14,12 @@ use alloc::sync::Arc;
 use transport::{Context, Time};
 
 use super::appends::{Outgoing, empty_part, next_part};
+use super::chunk_groups::GROUP_CHUNKS_MAX;
 use super::leader::Leadership;
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::compaction::Snapshot;
 use crate::{Command, Index, Position};
-
-/// How many small chunks may count as one in the window of an outrun peer: see `retention`.
-const GROUP_CHUNKS_MAX: usize = 16;
 
 impl<T: Command> Raft<T> {
     /// Whether the snapshot at `position` is being sent to a live peer.
@@ -80,7 +78,9 @@ impl<T: Command> Raft<T> {
 
         let end = snapshot.commands.last().index;
         let sent_before = install.previous();
-        let group_chunks = if progress.advance.0.was_outrun { GROUP_CHUNKS_MAX } else { 1 };
+        let is_grouped = progress.advance.0.was_outrun;
+        let group_chunks = if is_grouped { GROUP_CHUNKS_MAX } else { 1 };
+        let group_bytes = self.config.append_bytes_max.saturating_mul(install.groups.width);
         while install.may_send(end, progress.slow_start) {
             let mut sent = install.previous();
             let mut bytes = 0_usize;
@@ -88,14 +88,19 @@ impl<T: Command> Raft<T> {
                 let Outgoing { message, last, weight_bytes } =
                     next_part(snapshot, sent, &self.config, &self.sizer, self.term, round);
                 cx.send_early(peer, message);
+                install.record_weight(weight_bytes);
                 sent = last;
                 bytes = bytes.saturating_add(weight_bytes);
-                if sent >= end || bytes.saturating_add(weight_bytes) > self.config.append_bytes_max
-                {
+                if sent >= end || bytes.saturating_add(weight_bytes) > group_bytes {
                     break;
                 }
             }
-            install.sent(sent, bytes);
+
+            // Each chunk gets a response, so a wide group explains no longer silence.
+            install.sent(sent, bytes.min(self.config.append_bytes_max));
+            if is_grouped {
+                install.groups.sent(sent, cx.now());
+            }
         }
         if install.previous() > sent_before {
             self.heartbeat_after_chunk(cx.now());
@@ -158,6 +163,7 @@ impl<T: Command> Raft<T> {
                     progress.advance.0.on_first_chunk(self.members.roster().ids()[slot], cx);
                 }
                 install.on_response(round, held, cx.now());
+                install.groups.on_response(held, cx.now(), &self.config);
                 if has_advanced {
                     progress.widen_window();
                 }

@@ -319,3 +319,18 @@ fn throttled_follower_that_needs_snapshot_causes_warning() {
     write(&mut net, STATE_ROWS + 50, 80);
     assert_eq!(net.running(LEADER).unwrap().warnings, ["follower-outrun"]);
 }
+
+#[test]
+fn outrun_transfer_widens_its_window_only_on_fast_link() {
+    let mut slow = outrun_during_transfer();
+    let is_done = slow.time_until(Duration::from_secs(10), |net| {
+        assert!(net.queued_bytes() <= 4 << 20);
+        raft(net, REMOTE).applied() == raft(net, LEADER).applied()
+    });
+    assert!(is_done.is_some());
+
+    let mut fast = outrun_during_transfer();
+    fast.set_rate(10_000);
+    let is_wide = fast.time_until(Duration::from_secs(2), |net| net.queued_bytes() > 5 << 20);
+    assert!(is_wide.is_some());
+}

@@ -33,7 +33,17 @@ struct Case {
 impl Case {
     fn start(self) -> Links<Raft<Row>> {
         let [heartbeat, election] = self.timeouts.map(Duration::from_millis);
-        let config = |id| Config::new(id, IDS).unwrap().timeouts(heartbeat, election).unwrap();
+        // Each row is an append, and a long link holds more than the default window of those.
+        let is_long = self.shape.latency > Duration::from_millis(20);
+        let appends_max = if is_long { 256 } else { 64 };
+        let config = |id| {
+            Config::new(id, IDS)
+                .unwrap()
+                .appends_in_flight_max(appends_max)
+                .unwrap()
+                .timeouts(heartbeat, election)
+                .unwrap()
+        };
         let mut cluster = Cluster::new(IDS, config).start().unwrap();
         cluster.crash(LAGGING, 0).unwrap();
         cluster.wake(FIRST_LEADER).unwrap();
@@ -120,6 +130,24 @@ fn follower_catches_up_under_steady_writes() {
         }
     }
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
+}
+
+/// Four chunks per round trip are slower than these writes.
+#[test]
+fn follower_catches_up_on_long_fast_link() {
+    for latency in [55, 75].map(Duration::from_millis) {
+        for interval_bytes in [30 * MB, 500 * MB, 570 * MB] {
+            let shape = Shape { latency, ..Shape::new(Sharing::Separate, 400) };
+            let case = Case {
+                shape,
+                timeouts: [50, 500],
+                state_bytes: 500 * MB,
+                key_bytes: ROW_BYTES,
+                interval_bytes,
+            };
+            assert_eq!(case.catches_up(), Ok(()), "{case:?}");
+        }
+    }
 }
 
 #[test]
