@@ -39,9 +39,11 @@ jobs:
           cache: mutants
       - run: .ci/install
       - name: Mutants, with the Redis clients
+        shell: bash
         run: |
           export PATH="$PWD/target/clients/python/bin:$PATH" NODE_PATH="$PWD/target/clients/node_modules"
-          cargo xtask mutants --shard ${{ matrix.shard }}/12
+          cargo xtask mutants --shard ${{ matrix.shard }}/12 | tee "$RUNNER_TEMP/mutants.log"
+          sed -n 's/^NOT RUN: /::warning::not run for lack of a tool: /p' "$RUNNER_TEMP/mutants.log"
 
   semver:
     runs-on: ubuntu-latest

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use crate::mirror::{self, Files};
 use crate::workspace::{Package, Workspace};
-use crate::{TaskResult, shell};
+use crate::{TaskResult, shell, sources};
 pub(crate) use check::step;
 use pages::Repository;
 use provenance::Provenance;
@@ -72,7 +72,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
             println!("Commit {commit}, with uncommitted changes.")
         }
         Some(commit) => println!("Commit {commit}."),
-        None => println!("These sources have no Git commit, so the packages record none."),
+        None => println!("No Git commit is known, so the packages record none."),
     }
 
     let registry =
@@ -92,7 +92,11 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 /// Replaces the contents of `dir` with the packages.
 fn generate(workspace: &Workspace, args: &Args, dir: &Path) -> Result<Generated, String> {
     let libraries = publication_order(workspace, &args.libraries)?;
-    let provenance = Provenance::of(&workspace.root, &libraries)?;
+    let provenance = if args.allow_dirty && !sources::has_git(&workspace.root) {
+        Provenance::default()
+    } else {
+        Provenance::of(&workspace.root, &libraries)?
+    };
     if !args.allow_dirty {
         provenance.require_clean()?;
     }

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::{shell, sources};
+use crate::shell;
 
 #[derive(Debug, Default)]
 pub(super) struct Provenance {
@@ -18,7 +18,8 @@ pub(super) struct Provenance {
 impl Provenance {
     /// Examines these libraries, and the files of the workspace that their packages inherit.
     pub(super) fn of(root: &Path, libraries: &[&str]) -> Result<Self, String> {
-        if !sources::has_git(root) {
+        // A working copy without the program `git` is an error, because it may be dirty.
+        if !root.join(".git").exists() {
             return Ok(Self::default());
         }
 
