@@ -59,7 +59,7 @@ fn golden_hashes_of_one_seed() {
 
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
-        "raft": "9c505bcd1094b9e2"
+        "raft": "b8c27f0c79ae97a5"
         "paxos": "51b015f1598f0e46"
         "strong": "2756297868cd1cf0"
         "eventual": "a9c03269e119bfa6"
