@@ -60,6 +60,11 @@ impl RetentionCap {
         Err(Violation::new("bounded-log", detail))
     }
 
+    /// Forgets a snapshot that the crash may have lost. The node can take another at the same index.
+    pub fn after_crash(&mut self, node: NodeId) {
+        self.latest.remove(&node);
+    }
+
     fn base_min<T: Command>(&self, raft: &Raft<T>, snapshot: &Snapshot<T>) -> Index {
         let bytes_max = if raft.config().has_external_snapshots() {
             self.kept_bytes_max.max(self.transfer_log_bytes_max)

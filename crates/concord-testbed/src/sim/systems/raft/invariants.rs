@@ -219,6 +219,9 @@ impl Observer<KvNode> for Invariants {
         node: NodeId,
         cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
+        if let Some(cap) = &mut self.retention_cap {
+            cap.after_crash(node);
+        }
         if self.recovered().is_some() {
             return Ok(());
         }

@@ -333,6 +333,9 @@ impl Observer<Node> for Replicas {
     }
 
     fn after_crash(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
+        if let Some(cap) = &mut self.retention_cap {
+            cap.after_crash(id);
+        }
         self.checker.forget(id);
         self.nodes.remove(&id);
         self.leases.after_step(&mut self.model.borrow_mut(), cluster);
