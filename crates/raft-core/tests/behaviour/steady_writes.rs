@@ -197,7 +197,10 @@ fn losses_waste_no_wide_windows() {
 
 #[test]
 fn unanswered_transfer_retains_at_most_one_snapshot() {
-    let mut net = after_outage(STATE_ROWS + 10);
+    let mut net = start_with(&[REMOTE], 10 * STATE_ROWS);
+    net.stop(REMOTE);
+    write(&mut net, STATE_ROWS + 10, 80);
+    net.restart(REMOTE).unwrap();
     net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
 
     // In a new term, the follower owes no acknowledgement, so its transfer gets the whole timeout.
@@ -297,11 +300,16 @@ fn second_restart_during_transfers_causes_warning() {
 fn gap_in_backlog_resends_one_message() {
     let mut net = start();
     net.set_rate(10_000);
-    net.drop_if(|it| rows(&it.message) > 0);
-    for _ in 0..1_000 {
+    net.stop(REMOTE);
+    for _ in 0..2_000 {
         net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
         net.run_for(Duration::from_micros(100));
     }
+
+    // The window grows to a few messages before the follower is throttled.
+    net.restart(REMOTE).unwrap();
+    net.time_until(Duration::from_secs(5), |net| raft(net, REMOTE).applied().0 > 30).unwrap();
+    net.drop_if(|it| rows(&it.message) > 0);
     net.run_for(Duration::from_secs(1));
 
     let before = net.sent_bytes();
@@ -333,4 +341,31 @@ fn outrun_transfer_widens_its_window_only_on_fast_link() {
     fast.set_rate(10_000);
     let is_wide = fast.time_until(Duration::from_secs(2), |net| net.queued_bytes() > 5 << 20);
     assert!(is_wide.is_some());
+}
+
+/// The quorum needs this follower, so nothing that it lacks is committed.
+#[test]
+fn gap_narrows_wide_window_of_needed_follower() {
+    let config = |id| Config::new(id, [LEADER, REMOTE]).unwrap().append_entries_max(1).unwrap();
+    let mut cluster = Cluster::<Watched>::new([LEADER, REMOTE], config).start().unwrap();
+    cluster.wake(LEADER).unwrap();
+    cluster.settle().unwrap();
+    let shape = Shape { mbit_per_second: 100_000, ..SHAPE };
+    let mut net = Links::new(cluster, shape, |message| rows(message) * ROW_BYTES);
+
+    // The first gap begins slow start, which then widens the window.
+    net.drop_if(|it| rows(&it.message) > 0);
+    for _ in 0..600 {
+        net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
+    }
+    net.run_for(Duration::from_millis(10));
+    net.drop_if(|_| false);
+    net.time_until(Duration::from_secs(5), |net| raft(net, LEADER).applied().0 > 100).unwrap();
+
+    net.drop_if(|it| rows(&it.message) > 0);
+    net.run_for(Duration::from_secs(1));
+    let before = net.sent_bytes();
+    net.run_for(20 * 2 * SHAPE.latency);
+    let rows_per_round_trip = (net.sent_bytes() - before) / ROW_BYTES / 20;
+    assert!((1..=10).contains(&rows_per_round_trip), "{rows_per_round_trip}");
 }
