@@ -127,7 +127,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 12
           resources:
-            # The process needs more than CONCORD_MEMORY_MAX, which limits only the keys.
+            # CONCORD_MEMORY_MAX limits only the keys. Four times as much covers a leader with two slow followers.
             requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 1Gi }
           securityContext:
