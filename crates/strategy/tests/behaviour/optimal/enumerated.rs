@@ -15,10 +15,14 @@ impl Rng {
     }
 
     pub(crate) fn below(&mut self, end: usize) -> usize {
+        self.below_u64(end as u64) as usize
+    }
+
+    pub(crate) fn below_u64(&mut self, end: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        (self.0 >> 11) as usize % end
+        (self.0 >> 11) % end
     }
 }
 

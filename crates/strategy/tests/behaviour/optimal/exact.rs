@@ -120,7 +120,7 @@ fn to_f64_rounds_to_nearest() {
 
     let mut rng = Rng::new(77);
     for _ in 0..2_000 {
-        let value = (1 + rng.below(1 << 40)) as f64 / (1 + rng.below(1 << 40)) as f64;
+        let value = (1 + rng.below_u64(1 << 40)) as f64 / (1 + rng.below_u64(1 << 40)) as f64;
         assert_eq!(Fraction::of(value).unwrap().to_f64(), value);
     }
     assert_eq!(to_f64(1, i128::MAX), 2.0_f64.powi(-127));
