@@ -106,7 +106,7 @@ fn print_event(event: &Event<String>) -> io::Result<()> {
             batch.entries().iter().try_for_each(|line| writeln!(out, "applied: {line}"))
         }
         Event::Restore { commands, .. } => {
-            let lines = commands.batches().flat_map(Batch::entries);
+            let mut lines = commands.batches().flat_map(Batch::entries);
             lines.try_for_each(|line| writeln!(out, "restored: {line}"))
         }
         Event::Proposed { outcome: Outcome::Committed { .. }, .. } => writeln!(out, "ok"),
