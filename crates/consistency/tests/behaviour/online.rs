@@ -66,6 +66,7 @@ fn memory_stays_bounded_despite_timeouts() {
     let (mut value, mut next, mut peak) = (0, 0, 0);
     let mut clients: Vec<Option<(OperationId, Option<i64>)>> = vec![None; 5];
     let mut timed_out = Vec::new();
+    let mut first_acknowledged = None;
     for number in 0..10_000_u64 {
         let client = below(&mut g, 5) as usize;
         match clients[client].take() {
@@ -85,6 +86,7 @@ fn memory_stays_bounded_despite_timeouts() {
             Some((id, None)) => assert!(finish_read(&mut online, id, value).holds(), "{number}"),
             Some((id, Some(written))) => {
                 value = written;
+                first_acknowledged.get_or_insert(written);
                 assert!(finish_write(&mut online, id).holds(), "{number}");
             }
         }
@@ -96,8 +98,10 @@ fn memory_stays_bounded_despite_timeouts() {
     }
     assert!(peak < 200, "{peak} configurations");
 
+    // A write that timed out could still take effect, so its value would not be stale.
     let stale = read(&mut online, 77);
-    assert!(matches!(finish_read(&mut online, stale, 1), OnlineVerdict::Violated { .. }));
+    let verdict = finish_read(&mut online, stale, first_acknowledged.unwrap());
+    assert!(matches!(verdict, OnlineVerdict::Violated { .. }));
     assert_eq!(online.configurations_count(), 0, "a violation must free all configurations");
 }
 

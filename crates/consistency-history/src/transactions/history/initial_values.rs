@@ -80,8 +80,8 @@ impl Transactions {
     ///
     /// A value is pre-existing if it was read before any transaction had begun to write it to that
     /// key. A register held the first such value, unless a read found it absent. A list began with
-    /// the elements that no transaction appended, and with all that were read before the first
-    /// append.
+    /// all that was read before the first append, and with all elements up to the last one that
+    /// no transaction appended, but with no more than its shortest read.
     ///
     /// The reads may not determine an initial value. If another initial value would explain the
     /// evidence of a violation, the verdict is [unknown](crate::UnknownReason::BeginningOpen).
@@ -101,8 +101,8 @@ impl Transactions {
         let writes = FirstWrites::of(&self);
         let mut initial: Vec<Option<u32>> = vec![None; self.keys.len()];
         let mut initial_len: Vec<u32> = vec![0; self.keys.len()];
-        // Lists only grow, so a list that is ever read as empty began empty.
-        let mut began_empty: Vec<bool> = vec![false; self.keys.len()];
+        // Lists only grow, so a list began with at most as many elements as its shortest read.
+        let mut shortest_read: Vec<u32> = vec![u32::MAX; self.keys.len()];
 
         for (header, micro) in self.committed_steps() {
             let key = micro.key as usize;
@@ -119,13 +119,13 @@ impl Transactions {
                         *known = Some(micro.value);
                     }
                 }
-                MicroKind::ReadPrefix if micro.value == 0 => {
-                    if let Some(known) = began_empty.get_mut(key) {
-                        *known = true;
+                MicroKind::ReadPrefix => {
+                    if let Some(shortest) = shortest_read.get_mut(key) {
+                        *shortest = micro.value.min(*shortest);
                     }
-                }
-                MicroKind::ReadPrefix if writes.have_not_begun(micro.key, header.end_position) => {
-                    if let Some(known) = initial_len.get_mut(key) {
+                    if writes.have_not_begun(micro.key, header.end_position)
+                        && let Some(known) = initial_len.get_mut(key)
+                    {
                         *known = micro.value.max(*known);
                     }
                 }
@@ -137,8 +137,9 @@ impl Transactions {
         let Self { headers, micros, spines, originals, .. } = &mut self;
         for header in headers.iter() {
             let first = header.first as usize;
-            let steps = micros.get_mut(first..first.saturating_add(header.count as usize));
-            for (index, micro) in (first..).zip(steps.unwrap_or_default()) {
+            let indexes = first..first.saturating_add(header.count as usize);
+            let steps = micros.get_mut(indexes.clone());
+            for (index, micro) in indexes.zip(steps.unwrap_or_default()) {
                 if micro.kind == MicroKind::Read
                     && initial.get(micro.key as usize) == Some(&Some(micro.value))
                     && writes.are_after(*micro, header.end_position)
@@ -151,12 +152,12 @@ impl Transactions {
 
         // Remove the initial elements of each list.
         let heads = spines.iter().zip(&initial_len).zip(0..).map(|((spine, initial_len), key)| {
-            if began_empty.get(key as usize) == Some(&true) {
-                return Vec::new();
-            }
-            let never_appended =
-                spine.iter().take_while(|value| !writes.contains(key, **value)).count();
-            spine.get(..never_appended.max(*initial_len as usize)).unwrap_or_default().to_vec()
+            let shortest = shortest_read.get(key as usize).map_or(0, |len| *len as usize);
+            // Whatever precedes an initial element is initial too, even if it is appended again.
+            let is_initial = |value: &u32| !writes.contains(key, *value);
+            let last = spine.iter().take(shortest).rposition(is_initial);
+            let len = last.map_or(0, |last| last.saturating_add(1)).max(*initial_len as usize);
+            spine.get(..len.min(shortest)).unwrap_or_default().to_vec()
         });
         let heads: Vec<Vec<u32>> = heads.collect();
         self.strip_heads(&heads);
@@ -282,6 +283,8 @@ impl Transactions {
 
         match read.kind {
             MicroKind::Read if read.value == Self::NIL => !has_time,
+            // Without real-time order, what passes for the initial list may show later appends.
+            MicroKind::ReadPrefix if read.value == 0 => !has_time,
             MicroKind::Read => is_ambiguous(read.value),
             MicroKind::ReadPrefix | MicroKind::ReadStrange => {
                 let list = self.list(read);

@@ -215,6 +215,54 @@ fn transactions_may_rewrite_initial_values() {
     assert!(!holds(&[&list[..], &[("[:r 2 nil]", "[:r 2 [1 2]]")]].concat()));
 }
 
+/// Checks a history with unknown initial values. Each event has a process, a type and steps.
+fn check_in_use(level: Consistency, events: &[(u8, &str, &str)]) -> Judgement<Vec<OperationId>> {
+    let lines = events.iter().map(|(process, kind, steps)| {
+        format!("{{:process {process}, :type :{kind}, :f :txn, :value [{steps}]}}")
+    });
+    let text: String = lines.collect();
+    let recorded = parse_recorded(text.as_bytes(), Format::JepsenEdn).expect("a history");
+    let Recorded::Transactions(history) = recorded else { panic!("{text}") };
+    transactions::check(&history.with_initial_unknown(), level, &Limits::default(), &mut || true)
+}
+
+#[test]
+fn initial_list_may_begin_with_an_element_that_is_appended_again() {
+    let mut events = vec![
+        (0, "invoke", "[:append 1 1]"),
+        (1, "invoke", "[:r 1 nil]"),
+        (1, "ok", "[:r 1 [1 3]]"),
+        (0, "ok", "[:append 1 1]"),
+    ];
+    assert!(check_in_use(Consistency::StrictSerializable, &events).holds());
+
+    // This read shows that the list did not begin with the 3.
+    events.splice(1..1, [(1, "invoke", "[:r 1 nil]"), (1, "ok", "[:r 1 [1]]")]);
+    assert!(check_in_use(Consistency::StrictSerializable, &events).anomaly().is_some());
+}
+
+#[test]
+fn early_list_read_may_show_a_later_append_without_real_time() {
+    let shorter_read = [
+        (0, "invoke", "[:r 1 nil]"),
+        (0, "ok", "[:r 1 [3]]"),
+        (0, "invoke", "[:r 1 nil]"),
+        (0, "ok", "[:r 1 [3 1]]"),
+        (1, "invoke", "[:append 1 1]"),
+        (1, "ok", "[:append 1 1]"),
+    ];
+    let apparent_write_skew = [
+        (0, "invoke", "[:w 0 1] [:r 1 nil]"),
+        (0, "ok", "[:w 0 1] [:r 1 [3 1]]"),
+        (1, "invoke", "[:r 0 nil] [:append 1 1]"),
+        (1, "ok", "[:r 0 nil] [:append 1 1]"),
+    ];
+    for events in [&shorter_read[..], &apparent_write_skew] {
+        assert_eq!(check_in_use(Consistency::Serializable, events).anomaly(), None);
+        assert!(check_in_use(Consistency::StrictSerializable, events).anomaly().is_some());
+    }
+}
+
 /// A few transactions of two clients on two keys: a register, and a register or list. Each value is
 /// written at most once, but may also be an initial value.
 fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
@@ -381,4 +429,11 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
 fn transaction_inference_matches_brute_force() {
     let counts = transactions_campaign(300, 23);
     assert!(counts.iter().all(|count| *count > 20), "{counts:?}");
+}
+
+#[test]
+#[ignore = "takes a minute; some mistakes show in one history of 10,000"]
+fn transaction_inference_matches_brute_force_on_many_histories() {
+    let counts = transactions_campaign(150_000, 23);
+    assert!(counts.iter().all(|count| *count > 10_000), "{counts:?}");
 }
