@@ -142,9 +142,13 @@ fn ziplists_are_rejected_before_cluster_version_5() {
 fn malformed_payload_is_rejected_since_v5() {
     let mut machine = Machine::newest();
     execute(&mut machine, "SET k old");
+    let mut version_5 = Machine::default();
+    execute(&mut version_5, "RULES 5 1");
+
     for (name, payload, was_accepted) in MALFORMED {
         let restore: [&[u8]; 5] = [b"RESTORE", b"k", b"0", &bytes(payload), b"REPLACE"];
         assert_eq!(call(&mut machine, &restore), BAD_DATA, "{name}");
+        assert_eq!(call(&mut version_5, &restore), BAD_DATA, "{name}");
         assert_eq!(call(&mut version_4(), &restore) == b"+OK\r\n", was_accepted, "{name}");
     }
     assert_eq!(execute(&mut machine, "GET k"), "old");

@@ -259,7 +259,7 @@ fn score_of(bytes: &[u8]) -> f64 {
 mod tests {
     use std::collections::BTreeMap;
 
-    use quickcheck::quickcheck;
+    use quickcheck::{NoShrink, quickcheck};
 
     use super::*;
 
@@ -273,11 +273,12 @@ mod tests {
             })
         }
 
-        // Grows the set to a few hundred members, and then shrinks it.
-        fn sorted_set_matches_reference_model(changes: Vec<(u16, Option<i8>)>) -> bool {
+        // Grows the set to a few hundred members, and then shrinks it. A failure needs many
+        // members, so minimizing its input would take minutes.
+        fn sorted_set_matches_reference_model(changes: NoShrink<Vec<(u16, Option<i8>)>>) -> bool {
             let (mut set, mut map) = (SortedSet::default(), BTreeMap::new());
             for round in 0..5_u16 {
-                for (number, score) in &changes {
+                for (number, score) in changes.inner() {
                     let member = format!("member {}", number.wrapping_mul(2 * round + 1) % 500);
                     let member = member.into_bytes();
                     if let Some(score) = score.filter(|_| round < 4) {
