@@ -21,7 +21,7 @@ use crate::{Config, Index};
 pub(super) const GROUP_CHUNKS_MAX: usize = 16;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Groups {
+pub(super) struct ChunkGroups {
     /// The bytes of a group, as a multiple of `append_bytes_max`. At least one.
     pub(super) width: usize,
     timed: Option<TimedGroup>,
@@ -34,7 +34,7 @@ struct TimedGroup {
     sent_at: Time,
 }
 
-impl Groups {
+impl ChunkGroups {
     pub(super) const INITIAL: Self = Self { width: 1, timed: None };
 
     /// Notes that a group with the commands up to `last` was sent.

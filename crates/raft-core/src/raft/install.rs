@@ -14,7 +14,7 @@
 
 use transport::Time;
 
-use super::chunk_groups::Groups;
+use super::chunk_groups::ChunkGroups;
 use super::link_delay::transmit_ns_max;
 use super::slow_start::SlowStart;
 use crate::{Index, Position};
@@ -39,7 +39,8 @@ pub(super) struct Install {
     probe: Option<Probe>,
     /// When the transfer began, advanced, or was last probed.
     pub(super) advanced_at: Time,
-    pub(super) groups: Groups,
+    /// How many chunks are sent together, which sets the size of the window.
+    pub(super) groups: ChunkGroups,
 }
 
 /// An empty chunk whose response shows whether earlier chunks were lost.
@@ -60,7 +61,7 @@ impl Install {
             part_bytes: 0,
             probe: None,
             advanced_at: now,
-            groups: Groups::INITIAL,
+            groups: ChunkGroups::INITIAL,
         }
     }
 
