@@ -93,7 +93,8 @@ where
     #[inline]
     fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
         let cx =
-            Context::new(self.monitor.steps.now(), wall(), &mut self.choices, &mut self.effects);
+            Context::new(self.monitor.steps.now(), wall(), &mut self.choices, &mut self.effects)
+                .with_node(self.outputs.loopback.node);
         call(
             &mut self.process,
             &mut cx.with_warnings(&mut self.warnings).with_monitor(&self.monitor),

@@ -171,7 +171,8 @@ impl<P: Simulated> Run<'_, P> {
         let wall = state.clock.wall(engine.now_ns);
         self.is_stepping = true;
         let mut choices = ProcessChoices::new(&mut engine.tape);
-        let context = Context::new(now, wall, &mut choices, &mut state.effects);
+        let context =
+            Context::new(now, wall, &mut choices, &mut state.effects).with_node(NodeId(node));
         process.step(input, &mut context.with_monitor(&state.timing.monitor));
         self.is_stepping = false;
 

@@ -55,6 +55,7 @@ type SizeCheck<'a, M> = &'a dyn Fn(M) -> bool;
 pub struct Context<'a, P: Process> {
     now: Time,
     wall: Time,
+    node: Option<NodeId>,
     choices: &'a mut dyn Choose,
     effects: &'a mut Effects<P>,
     warnings: Option<&'a mut Vec<Warning>>,
@@ -75,6 +76,7 @@ impl<'a, P: Process> Context<'a, P> {
         Self {
             now,
             wall,
+            node: None,
             choices,
             effects,
             warnings: None,
@@ -83,6 +85,13 @@ impl<'a, P: Process> Context<'a, P> {
             verify: None,
             size_check: None,
         }
+    }
+
+    /// Names the node that takes this step, so that a wrapper recognizes its messages to itself.
+    #[must_use]
+    pub const fn with_node(mut self, node: NodeId) -> Self {
+        self.node = Some(node);
+        self
     }
 
     /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are
@@ -111,6 +120,13 @@ impl<'a, P: Process> Context<'a, P> {
         }
     }
 
+    /// This node's ID, if the environment has [named it](Self::with_node), as every environment of
+    /// this workspace does.
+    #[must_use]
+    pub const fn node(&self) -> Option<NodeId> {
+        self.node
+    }
+
     /// This node's monotonic clock. It never decreases, but may run fast or slow.
     #[must_use]
     pub const fn now(&self) -> Time {
@@ -126,6 +142,10 @@ impl<'a, P: Process> Context<'a, P> {
 
     /// Returns a random number in `0..n` from the environment. By convention 0 is the benign
     /// choice.
+    ///
+    /// Draw an ID or a seed with `choose(u64::MAX)`, and shorten it by a right shift. When the
+    /// simulator minimizes a run, it keeps the upper 32 bits of these choices distinct, and may make
+    /// all other choices equal.
     ///
     /// Choose before sending, in a statement of its own: `cx.send(to, f(cx.choose(n)))` would
     /// borrow the context twice.
@@ -316,6 +336,7 @@ impl<'a, P: Process> Context<'a, P> {
         step(&mut Context {
             now: self.now,
             wall: self.wall,
+            node: self.node,
             choices: &mut *self.choices,
             effects: inner,
             warnings: self.warnings.as_deref_mut(),
@@ -336,6 +357,7 @@ impl<'a, P: Process> Context<'a, P> {
         Context {
             now: self.now,
             wall: self.wall,
+            node: self.node,
             choices: &mut *self.choices,
             effects: self.effects,
             warnings: self.warnings.as_deref_mut(),

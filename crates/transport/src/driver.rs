@@ -419,7 +419,7 @@ impl<P: Process> Driver<P> {
         let Now { monotonic, wall } = self.now;
         let cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
         let cx = if self.is_disk_full { cx.with_monitor(&FullDisk) } else { cx };
-        call(&mut self.process, &mut cx.with_warnings(&mut self.warnings));
+        call(&mut self.process, &mut cx.with_node(self.node).with_warnings(&mut self.warnings));
         self.trim_warnings();
     }
 

@@ -59,7 +59,8 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    [`INPUTS_PER_WAKE`] of them. A process uses this to collect a batch.
 /// 6. **Network.** Messages may be lost, duplicated, delayed and reordered. They are never forged.
 ///    A node may address itself, under the same rules: the message waits for its records, and
-///    arrives in a later step, if at all. A message to an unknown node is dropped.
+///    arrives in a later step, if at all. A message to an unknown node is dropped. The environment
+///    tells each step its own node, with [`Context::with_node`].
 /// 7. **Backpressure.** The environment bounds everything that waits for the disk, by count and by
 ///    size. While a node has too many held effects, or too many records that are not durable, the
 ///    environment drops messages to that node, as a network may, and delays its requests. The

@@ -14,6 +14,7 @@ pub(super) struct Node<P: Process> {
     pub(super) is_frozen: bool,
     /// The recorded steps, or `None` if tracing is disabled.
     pub(super) trace: Option<Vec<Step>>,
+    id: NodeId,
     effects: Effects<P>,
     rng: Rng,
     durable: Token,
@@ -35,6 +36,7 @@ impl<P: Process> Node<P> {
             process,
             is_frozen: false,
             trace: None,
+            id,
             effects: Effects::new(),
             rng: Rng::new(seed, id),
             durable: Token::NONE,
@@ -73,7 +75,7 @@ where
         if let Input::Durable(token) = &input {
             self.durable = self.durable.max(*token);
         }
-        let mut cx = Context::new(now, now, &mut self.rng, &mut self.effects);
+        let mut cx = Context::new(now, now, &mut self.rng, &mut self.effects).with_node(self.id);
         self.process.step(input, &mut cx);
 
         // No node crashes, so records need not be stored.
@@ -108,6 +110,7 @@ where
 {
     fn clone(&self) -> Self {
         Self {
+            id: self.id,
             process: self.process.clone(),
             is_frozen: self.is_frozen,
             trace: self.trace.clone(),
