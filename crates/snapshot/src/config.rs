@@ -31,7 +31,7 @@ pub struct SnapshotConfig<C> {
     /// All nodes whose state belongs to a snapshot. The same on all nodes.
     pub members: Vec<NodeId>,
     /// The nodes with a channel to this node. Messages from other nodes are delivered, but never
-    /// recorded.
+    /// recorded. The channel from a node to itself needs no entry: it opens at its first use.
     pub senders: Vec<NodeId>,
     /// The nodes to which this node has a channel. Both ends must list the same channels. Every
     /// member must be reachable from an initiator, or its snapshots time out. Reports go directly
@@ -41,8 +41,8 @@ pub struct SnapshotConfig<C> {
     /// initiators. Must be positive. Default: 16.
     ///
     /// A node initiates at most its share of this limit: the limit divided by the number of
-    /// members, and at least one. Further requests share a later snapshot of this node or of
-    /// another initiator.
+    /// members, and at least one. Further requests share the next snapshot that this node records.
+    /// Another initiator may have begun that one before the request.
     pub recordings_max: usize,
     /// The maximum number of messages that a snapshot records per channel. Default: 4,096.
     pub channel_messages_max: usize,

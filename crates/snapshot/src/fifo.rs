@@ -12,6 +12,9 @@
 //! 4. *A node that lost its disk can reconnect.* Its new incarnation number may be lower than the
 //!    one that a peer last saw. The peer then replies `Outdated` with the higher number, and the
 //!    node starts an incarnation above it.
+//! 5. *A node's first message to itself opens a loopback session*, without a handshake. Its frames
+//!    cross the network like any others. It ends with a crash, but continues under rule 4, because
+//!    neither of its ends forgets anything then.
 //!
 //! On a fast link, a loss delays delivery by about `repeat_ns` and one round trip. A message that a
 //! live peer never acknowledges is dropped after about 15 s, or later if the link loses other
@@ -32,7 +35,7 @@ mod retransmit;
 mod session;
 
 mod weigh;
-pub use weigh::{Shallow, Weigh};
+pub use weigh::{Shallow, SnapshotWeight, StampWeight, Weigh};
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -42,7 +45,7 @@ use core::{fmt, mem};
 use transport::wrapper::{self, Verifier};
 use transport::{
     Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
-    Token,
+    Token, Warning,
 };
 
 use self::session::{Arrival, Outgoing, Position, Session};
@@ -68,7 +71,8 @@ use crate::recovery::Order;
 /// acknowledged. An acknowledgement waits for the receiver's disk, unless
 /// [`FifoConfig::acknowledges_durable`] is `false`.
 ///
-/// `W` estimates message sizes for the byte limits of [`FifoConfig`].
+/// `W` estimates message sizes for the byte limits of [`FifoConfig`]. Around
+/// [`Snapshotting`](crate::Snapshotting), use [`SnapshotWeight`].
 ///
 /// ```
 /// use core::time::Duration;
@@ -93,8 +97,11 @@ pub struct Fifo<P: Process, W = Shallow> {
     effects: Effects<P>,
     verifier: VerifierOf<P>,
     incarnation: Incarnation,
-    /// Indexed by peer.
+    /// The sessions of the configured peers in ascending order, and then the loopback session, if
+    /// it is open. It comes last because it may open while another session's index is in use.
     sessions: Vec<Session<P::Message>>,
+    /// The number of configured peers.
+    peers_len: usize,
     window: usize,
     unacknowledged_max: usize,
     unacknowledged_bytes_max: usize,
@@ -116,7 +123,7 @@ impl<P: Process<Message: Clone>> Fifo<P> {
     ///
     /// The same as for [`FifoConfig::check`].
     pub fn new<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
-        Self::begin_incarnation(process, config, Incarnation::first())
+        Self::weighed(process, config)
     }
 }
 
@@ -125,6 +132,15 @@ where
     P: Process<Message: Clone>,
     W: Weigh<P::Message>,
 {
+    /// Like [`new`](Fifo::new), for any [`Weigh`].
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`FifoConfig::check`].
+    pub fn weighed<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
+        Self::begin_incarnation(process, config, Incarnation::first())
+    }
+
     fn begin_incarnation<C, E>(
         process: P,
         config: &FifoConfig<C>,
@@ -138,6 +154,7 @@ where
             effects: Effects::new(),
             verifier: Verifier::NONE,
             incarnation,
+            peers_len: peers.len(),
             sessions: peers.into_iter().map(Session::new).collect(),
             window: config.window,
             unacknowledged_max: config.unacknowledged_max,
@@ -185,7 +202,18 @@ where
     }
 
     fn session_index(&self, peer: NodeId) -> Option<usize> {
-        self.sessions.binary_search_by_key(&peer, |it| it.peer).ok()
+        let (configured, loopback) = self.sessions.split_at(self.peers_len);
+        match loopback {
+            [session] if session.peer == peer => Some(self.peers_len),
+            _ => configured.binary_search_by_key(&peer, |it| it.peer).ok(),
+        }
+    }
+
+    /// Whether `peer` is this node, and its session follows rule 5. A node that is listed among its
+    /// own peers has an ordinary session instead.
+    fn is_loopback(&self, peer: NodeId, cx: &Context<'_, Self>) -> bool {
+        cx.node() == Some(peer)
+            && self.session_index(peer).is_none_or(|index| index == self.peers_len)
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
@@ -217,7 +245,18 @@ where
 
     /// Queues and sends a message of the inner process (rules 2 and 3 in `session.rs`).
     fn send(&mut self, to: NodeId, message: P::Message, after: Token, cx: &mut Context<'_, Self>) {
+        if self.is_loopback(to, cx) && self.sessions.len() == self.peers_len {
+            self.sessions.push(Session::loopback(to, self.incarnation.number));
+        }
+
         let Some(index) = self.session_index(to) else {
+            if cx.node().is_none() && self.counts.messages_unroutable == 0 {
+                let advice = "if that is this node, the event loop must call `Context::with_node`";
+                cx.warn(Warning::new(
+                    "unnamed-node",
+                    format_args!("messages to {to} are dropped: {advice}"),
+                ));
+            }
             increment(&mut self.counts.messages_unroutable);
             return;
         };
@@ -284,6 +323,12 @@ where
     }
 
     fn on_frame(&mut self, from: NodeId, received: Frame<P::Message>, cx: &mut Context<'_, Self>) {
+        // A node knows its own incarnation, so any other is over, even one with a higher number
+        // from before a lost disk.
+        if self.is_loopback(from, cx) && received.incarnation != self.incarnation.number {
+            return increment(&mut self.counts.frames_stale);
+        }
+
         let gate = self.reply_gate(cx);
         let index = self.session_index(from);
         let session = index.and_then(|index| self.sessions.get_mut(index));
@@ -385,8 +430,13 @@ where
         self.incarnation.number = incarnation;
         self.incarnation.token = Some(cx.persist(FifoRecord { incarnation, record: None }));
 
+        // Rule 5: the loopback's frames in flight are now stale, and are repeated like lost ones.
+        if let Some(loopback) = self.sessions.get_mut(self.peers_len) {
+            loopback.peer_incarnation = incarnation;
+        }
+
         // The new incarnation is unknown to every peer, not only to the one that replied.
-        for index in 0..self.sessions.len() {
+        for index in 0..self.peers_len {
             let Some(session) = self.sessions.get_mut(index) else {
                 continue;
             };

@@ -63,8 +63,8 @@ pub struct GlobalSnapshot<S, M> {
     /// The recorded state of each member.
     pub states: BTreeMap<NodeId, S>,
     /// The messages in transit from the first node to the second, in the order of arrival. Every
-    /// channel is included, even an empty one. Human-readable formats such as JSON write a sequence
-    /// of `{from, to, messages}`.
+    /// channel is included, even an empty one; that from a node to itself, once it has been used.
+    /// Human-readable formats such as JSON write a sequence of `{from, to, messages}`.
     #[cfg_attr(
         feature = "serde",
         serde(

@@ -185,8 +185,8 @@ pub enum AbortReason {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct SnapshotRecord<R> {
-    /// The incarnation of the node, counted from 1.
+    /// The incarnation of the node, counted from 1, plus 2⁵² once the node has sent to itself.
     pub incarnation: u64,
-    /// The inner record, or `None` if this record only marks the start of an incarnation.
+    /// The inner record, or `None` if this record only stores a new value of `incarnation`.
     pub record: Option<R>,
 }

@@ -32,7 +32,6 @@ use crate::{AbortReason, ChannelState, LocalState, SnapshotId};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Recordings<S, M> {
     node: NodeId,
-    senders: Vec<NodeId>,
     recordings_max: usize,
     channel_messages_max: usize,
     /// The recordings in progress, oldest first.
@@ -86,13 +85,11 @@ pub(crate) type RecordingResult<S, M> = (SnapshotId, Result<LocalState<S, M>, Ab
 impl<S, M: Clone> Recordings<S, M> {
     pub(crate) const fn new(
         node: NodeId,
-        senders: Vec<NodeId>,
         recordings_max: usize,
         channel_messages_max: usize,
     ) -> Self {
         Self {
             node,
-            senders,
             recordings_max,
             channel_messages_max,
             active: Vec::new(),
@@ -127,10 +124,12 @@ impl<S, M: Clone> Recordings<S, M> {
         (newest > id).then_some(newest)
     }
 
-    /// Rules 1, 4 and 5: begins a snapshot whose state `record` copies.
+    /// Rules 1, 4 and 5: begins a snapshot whose state `record` copies, on the channels from
+    /// `senders`.
     pub(crate) fn begin(
         &mut self,
         id: SnapshotId,
+        senders: &[NodeId],
         deadline: Time,
         record: impl FnOnce() -> S,
     ) -> Option<RecordingResult<S, M>> {
@@ -150,7 +149,7 @@ impl<S, M: Clone> Recordings<S, M> {
         self.active.push(Recording {
             id,
             state: record(),
-            channels: self.senders.iter().map(channel).collect(),
+            channels: senders.iter().map(channel).collect(),
             deadline,
         });
 

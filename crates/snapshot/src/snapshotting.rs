@@ -1,7 +1,8 @@
 //! The Chandy-Lamport snapshot algorithm as a wrapper around any process.
 //!
 //! `recording.rs` implements the participant, `collection.rs` the initiator, and `waiting.rs` the
-//! request queue. This module adapts them to the process contract:
+//! request queue. `loopback.rs` opens a node's channel to itself. This module adapts them to the
+//! process contract:
 //!
 //! 1. *Channel order*: a marker waits for all records persisted so far, so no earlier message is
 //!    released after it. Later messages wait at least as long as the marker, so that even those
@@ -24,6 +25,8 @@
 //! A node that lost its disk restarts at incarnation 1. A participant that knows a later snapshot
 //! of that node replies `Outdated` to its marker, and the node starts an incarnation above that
 //! snapshot's.
+
+mod loopback;
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -91,11 +94,14 @@ pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {
     members: Vec<NodeId>,
     senders: Vec<NodeId>,
     receivers: Vec<NodeId>,
+    /// Whether a message to this node has added it to `senders` and `receivers`.
+    has_loopback: bool,
     timeout_ns: u64,
     incarnation: Incarnation,
     /// The number of the newest snapshot of this incarnation.
     number: u64,
-    /// The token for which the newest markers, and all later messages, wait.
+    /// The token for which the newest markers or the first loopback message wait, and so all later
+    /// messages.
     marker_gate: Token,
     recordings: Recordings<R::State, P::Message>,
     collections: Collections<R::State, P::Message>,
@@ -162,13 +168,13 @@ where
             verifier: Verifier::NONE,
             node: config.node,
             receivers: sorted(&config.receivers),
+            has_loopback: false,
             timeout_ns: config.timeout_ns,
             incarnation,
             number: 0,
             marker_gate: Token::NONE,
             recordings: Recordings::new(
                 config.node,
-                senders.clone(),
                 config.recordings_max,
                 config.channel_messages_max,
             ),
@@ -227,19 +233,25 @@ where
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
-        let incarnation = self.incarnation.number;
+        let incarnation = self.stored_incarnation();
         let stored = |record| SnapshotRecord { incarnation, record: Some(record) };
 
         let mut effects = mem::take(&mut self.effects);
         cx.nested_wrapping(&mut effects, self.verifier, stored, |cx| self.process.step(input, cx));
-        for effect in effects.drain() {
-            cx.forward(self.wrap_effect(effect));
+        if self.needs_loopback(&effects) {
+            self.open_loopback(&mut effects, cx);
+        } else {
+            effects.drain().for_each(|effect| cx.forward(self.wrap_effect(effect)));
         }
         self.effects = effects;
     }
 
+    fn persist_incarnation(&self, cx: &mut Context<'_, Self>) -> Token {
+        cx.persist(SnapshotRecord { incarnation: self.stored_incarnation(), record: None })
+    }
+
     fn wrap_effect(&self, effect: EffectOf<P>) -> EffectOf<Self> {
-        let incarnation = self.incarnation.number;
+        let incarnation = self.stored_incarnation();
         let record = |record| SnapshotRecord { incarnation, record: Some(record) };
         let mut effect = effect.map(SnapshotMessage::Process, SnapshotEvent::Process, record);
 
@@ -293,7 +305,7 @@ where
     fn begin(&mut self, id: SnapshotId, cx: &mut Context<'_, Self>) {
         let deadline = cx.now().plus_nanos(self.timeout_ns);
         let process = &self.process;
-        let ended = self.recordings.begin(id, deadline, || R::record(process));
+        let ended = self.recordings.begin(id, &self.senders, deadline, || R::record(process));
 
         // The markers leave in the same step, so no message of the process can come between the
         // recorded state and them (Chandy and Lamport 1985, section 3.2).
@@ -375,8 +387,7 @@ where
 
         self.incarnation.number = incarnation.saturating_add(1);
         self.number = 0;
-        self.incarnation.token =
-            Some(cx.persist(SnapshotRecord { incarnation: self.incarnation.number, record: None }));
+        self.incarnation.token = Some(self.persist_incarnation(cx));
 
         // Participants ignore the snapshots in progress as stale, so their requests start over.
         self.waiting.retry(self.collections.abort_all(), cx.now());
@@ -552,11 +563,7 @@ where
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.incarnation.token.is_none() {
             // This record precedes those of the inner process, so that tokens stay in order.
-            self.incarnation.token =
-                Some(cx.persist(SnapshotRecord {
-                    incarnation: self.incarnation.number,
-                    record: None,
-                }));
+            self.incarnation.token = Some(self.persist_incarnation(cx));
         }
 
         match input {
@@ -568,7 +575,8 @@ where
             Input::Request(SnapshotRequest::Take { id }) => self.take(id, cx),
             Input::Message { from, message } => match message {
                 SnapshotMessage::Process(message) => {
-                    if self.senders.binary_search(&from).is_err() {
+                    // A restore delivers recorded loopback messages before that channel opens.
+                    if from != self.node && self.senders.binary_search(&from).is_err() {
                         let count = &mut self.counts.messages_outside;
                         *count = count.saturating_add(1);
                     }
@@ -670,15 +678,23 @@ impl<P: Recover<Message: Clone>, R: Recorder<P, State: Clone>> Snapshotting<P, R
         order: Order,
     ) -> Result<Self, SnapshotError<P::Error>> {
         let mut numbers = Vec::new();
+        let mut has_loopback = false;
         let records = records.map(|Stored { token, record }| {
-            numbers.push((token, record.incarnation));
+            has_loopback |= record.incarnation & loopback::OPEN_BIT != 0;
+            numbers.push((token, record.incarnation & !loopback::OPEN_BIT));
             Stored { token, record: record.record }
         });
         let process = order.recover(&config.process, records);
 
         let incarnation =
             Incarnation::after(numbers).map_err(|token| SnapshotError::ForeignRecord { token })?;
-        Self::begin_incarnation(process.map_err(SnapshotError::Process)?, config, incarnation)
+        let process = process.map_err(SnapshotError::Process)?;
+
+        let mut node = Self::begin_incarnation(process, config, incarnation)?;
+        if has_loopback {
+            node.add_loopback();
+        }
+        Ok(node)
     }
 }
 

@@ -142,9 +142,9 @@ impl InvariantViolation {
 /// Checks that a cut is consistent, given the vector clocks at which its states were recorded.
 /// O(n²).
 ///
-/// `cut` holds the clock of each of the `members`. Their order defines the slots of the clocks, as
-/// in [`Traced`](crate::trace::Traced). The members are an argument because a cut without one of
-/// them may look consistent.
+/// `cut` holds the clock of each of the `members`. The slots of the clocks belong to them in
+/// ascending order of their IDs, as in [`Traced`](crate::trace::Traced), whatever the order of the
+/// slice. The members are an argument because a cut without one of them may look consistent.
 ///
 /// ```
 /// use snapshot::clocks::VectorClock;

@@ -25,12 +25,11 @@
 //! while probes and replies arrive. A peer with a hung disk delays its replies along with its
 //! acknowledgements.
 
-use core::mem;
-
 use transport::{Context, Process, Time, Token};
 
 use super::loss::Verdict;
 use super::session::{Outgoing, Session};
+use super::weigh::is_unweighed;
 use super::{FRAME_BYTES, Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, increment, send_frame};
 
 /// The number of rounds before the backoff starts.
@@ -97,11 +96,9 @@ impl Backoff {
     }
 }
 
-/// Whether a message is known to be cheap to repeat. The inline size, which is the default weight,
-/// says nothing about a type that may own heap data.
+/// Whether a message is known to be cheap to repeat.
 const fn is_small<M>(outgoing: &Outgoing<M>) -> bool {
-    let is_unweighed = mem::needs_drop::<M>() && outgoing.bytes == size_of::<M>();
-    outgoing.bytes <= SMALL_BYTES_MAX && !is_unweighed
+    outgoing.bytes <= SMALL_BYTES_MAX && !is_unweighed::<M>(outgoing.bytes)
 }
 
 /// The number of messages to retransmit once the oldest is known to be lost.

@@ -114,6 +114,11 @@ impl<M: Clone> Session<M> {
         }
     }
 
+    /// The session of an incarnation with itself, which needs no handshake.
+    pub(super) fn loopback(node: NodeId, incarnation: u64) -> Self {
+        Self { peer_incarnation: incarnation, is_established: true, ..Self::new(node) }
+    }
+
     pub(crate) fn unacknowledged_len(&self) -> usize {
         self.unacknowledged.len()
     }

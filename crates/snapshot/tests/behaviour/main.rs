@@ -13,6 +13,7 @@ mod goldens;
 mod gossip;
 mod limits;
 mod links;
+mod loopback;
 mod order;
 #[cfg(feature = "serde")]
 mod oversized;
@@ -23,4 +24,5 @@ mod small_messages;
 mod stored;
 mod traced;
 mod verifier;
+mod weights;
 mod wrappers;

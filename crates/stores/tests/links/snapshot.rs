@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use snapshot::fifo::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody};
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody, SnapshotWeight};
 use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotMessage, SnapshotRequest, Snapshotting};
 use testkit::links::{Links, Shape, Sharing};
 use transport::cluster::Cluster;
@@ -18,7 +18,7 @@ const LARGE_BYTES: usize = 1_000_000;
 const INITIATOR: NodeId = NodeId(0);
 const SECOND: Duration = Duration::from_secs(1);
 
-type Net = Links<Fifo<Snapshotting<Host>>>;
+type Net = Links<Fifo<Snapshotting<Host>, SnapshotWeight>>;
 
 /// Sends a message of the requested size. Its state counts as [`LARGE_BYTES`].
 #[derive(Clone, Debug, Default)]
