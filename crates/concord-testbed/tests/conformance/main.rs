@@ -1,11 +1,13 @@
-//! One process checks the contract of `Process` in every environment.
+//! One process checks the contract of `Process` in every environment, and inside every wrapper.
 //!
-//! A request persists a record, and sends a message to an unknown node and two to the node itself.
-//! The first of those waits for the record, and the second does not. When both have arrived, a
-//! timer completes the request. The process panics if the environment breaks a rule on the way.
+//! Each wrapper runs alone in `Cluster` and `Driver`. The other environments take long to compile
+//! for a type, so they run the probe alone, and inside a stack of wrappers. The explorer and
+//! `cap-model` clone their nodes, so their stack lacks `Groups`.
 
-use std::collections::BTreeMap;
-use std::convert::Infallible;
+mod probe;
+mod stack;
+
+use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::num::NonZeroUsize;
 use std::sync::mpsc;
@@ -13,120 +15,101 @@ use std::time::Duration;
 
 use cap_model::{RegisterReply, RegisterSubject};
 use explorer::Explorer;
-use runtime::{Config, Runtime};
+use runtime::{Config, Notice, Runtime};
 use simulator::{Campaign, Specification};
+use snapshot::Snapshotting;
+use snapshot::fifo::Fifo;
+use snapshot::restore::{CheckedRestore, Restored};
+use snapshot::trace::Traced;
+use snapshot::verify::Journaled;
 use transport::cluster::Cluster;
 use transport::driver::{Driver, Output, SystemClock};
+use transport::groups::Groups;
 use transport::network::ChannelEndpoint;
-use transport::{
-    Context, Effect, FinalEvent, Input, NodeId, Process, Recover, RequestId, RequestOutcome,
-    Stored, Time, Token,
-};
+use transport::{Effect, NodeId, Recover, RequestId, RequestOutcome, Time, Token};
+
+use self::probe::{Probe, TIMER, WARNING};
+use self::stack::{Nothing, Stack};
 
 const NODE: NodeId = NodeId(0);
 const ID: RequestId = RequestId(1);
-const TIMER: Duration = Duration::from_millis(1);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const MODEL: Specification<(), (), ()> = Specification::new((), |(), ()| ());
 
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Probe {
-    node: NodeId,
-    is_started: bool,
-    durable: Token,
-    /// The number of messages that have arrived for each pending request.
-    pending: BTreeMap<RequestId, u8>,
-    due: Option<Time>,
+type Wrapped = Fifo<Snapshotting<Journaled<Traced<CheckedRestore<Probe>>>, Nothing>>;
+type Inverted = CheckedRestore<Traced<Snapshotting<Fifo<Groups<Probe>>, Nothing>>>;
+
+/// Runs a block with `P` as each of the types. A function would repeat the environment's bounds.
+macro_rules! for_each {
+    ($name:ident in [$($stack:ty),+] $body:block) => {
+        $({
+            type $name = $stack;
+            println!("{}", stringify!($stack));
+            $body
+        })+
+    };
 }
 
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Completed(RequestId);
-
-impl FinalEvent for Completed {
-    fn ends(&self) -> Option<RequestId> {
-        Some(self.0)
-    }
-}
-
-impl Process for Probe {
-    /// The request, and the token of the record that the message waits for.
-    type Message = (u64, u64);
-    type Request = RequestId;
-    type Event = Completed;
-    type Record = ();
-
-    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        assert_ne!(self.is_started, matches!(input, Input::Start), "`Start` is first, and unique");
-        match input {
-            Input::Start => self.is_started = true,
-            Input::Request(id) => {
-                let token = cx.persist(());
-                cx.send(NodeId(40), (id.0, u64::MAX));
-                cx.send(self.node, (id.0, token.0));
-                cx.send_after(self.node, (id.0, 0), Token::NONE);
-                self.pending.insert(id, 0);
-            }
-            Input::Durable(token) => self.durable = token,
-            Input::Message { from, message: (id, after) } => {
-                assert_eq!(from, self.node);
-                assert!(after <= self.durable.0, "a message has overtaken its record");
-                self.pending.entry(RequestId(id)).and_modify(|arrived| *arrived += 1);
-                self.due = Some(cx.now() + TIMER);
-            }
-            Input::Wake => {
-                assert!(self.due.take().is_none_or(|due| due <= cx.now()), "an early timer");
-                let complete = self.pending.iter().filter(|(_, arrived)| **arrived >= 2);
-                complete.for_each(|(id, _)| cx.emit(Completed(*id)));
-                self.pending.retain(|_, arrived| *arrived < 2);
-            }
-        }
-    }
-
-    fn deadline(&self) -> Option<Time> {
-        self.due
-    }
-}
-
-impl Recover for Probe {
-    type Config = NodeId;
-    type Error = Infallible;
-
-    fn recover(node: &NodeId, log: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        let durable = log.last().map_or(Token::NONE, |stored| stored.token);
-        Ok(Self { node: *node, is_started: false, durable, pending: BTreeMap::new(), due: None })
-    }
-}
-
-fn outcome_of(_: Completed) -> Option<RequestOutcome<()>> {
-    Some(RequestOutcome::Done(()))
+fn outcome_of<P: Stack>(event: P::Event) -> Option<RequestOutcome<()>> {
+    P::completed(event).map(|_| RequestOutcome::Done(()))
 }
 
 #[test]
-fn cluster_conforms() {
-    let mut cluster = Cluster::<Probe>::new([NODE], |node| node).start().unwrap();
-    cluster.sync_at_once(false);
-    cluster.request(NODE, ID).unwrap();
-    cluster.run(TIMER * 10).unwrap();
-    assert_eq!(cluster.events(NODE), []);
-
-    cluster.sync(NODE).unwrap();
-    cluster.run(TIMER * 10).unwrap();
-    assert_eq!(cluster.events(NODE), [Completed(ID)]);
+fn wrappers_conform_in_cluster_and_driver() {
+    for_each!(P in [
+        Probe, Fifo<Probe>, Snapshotting<Probe, Nothing>, Traced<Probe>, Journaled<Probe>,
+        Restored<Probe>, CheckedRestore<Probe>, Groups<Probe>, Groups<Wrapped>, Inverted
+    ] {
+        check_in_cluster::<P>();
+        check_in_driver::<P>();
+    });
 }
 
-#[test]
-fn driver_over_channels_conforms() {
+fn check_in_cluster<P: Stack>() {
+    let mut cluster = Cluster::<P>::new([NODE], P::config).with_seed(1).start().unwrap();
+    let run = |cluster: &mut Cluster<P>| {
+        cluster.run(TIMER * 10).unwrap();
+        Vec::from_iter(cluster.take_events(NODE).into_iter().filter_map(P::completed))
+    };
+
+    let mut choices = BTreeSet::new();
+    for round in 1..=10 {
+        cluster.request(NODE, P::request(ID)).unwrap();
+        let [first] = run(&mut cluster).try_into().unwrap();
+
+        // Only the early message passes a slow disk.
+        cluster.sync_at_once(false);
+        cluster.request(NODE, P::request(ID)).unwrap();
+        assert_eq!(run(&mut cluster), []);
+        assert_eq!(cluster.running(NODE).unwrap().probe().pending[&ID], [Token::NONE].into());
+        cluster.sync(NODE).unwrap();
+        let [second] = run(&mut cluster).try_into().unwrap();
+        choices.extend([first.choice, second.choice]);
+
+        // A crash keeps the completed requests, and loses one that is not durable.
+        cluster.request(NODE, P::request(RequestId(2))).unwrap();
+        cluster.crash(NODE, 0).unwrap();
+        cluster.sync_at_once(true);
+        cluster.restart(NODE).unwrap();
+        assert_eq!(cluster.running(NODE).unwrap().probe().requests, 2 * round);
+    }
+    assert_eq!(choices, [0, 1].into());
+}
+
+fn check_in_driver<P: Stack>() {
     let mut endpoint = ChannelEndpoint::network([NODE], NonZeroUsize::new(8).unwrap()).remove(0);
-    let mut driver = Driver::<Probe>::recover(NODE, &NODE, Vec::new(), 1).unwrap();
+    let mut driver = Driver::<P>::recover(NODE, &P::config(NODE), Vec::new(), 1).unwrap();
     let clock = SystemClock::new();
-    driver.request(ID, clock.now()).unwrap();
+    assert!(driver.request(P::request(ID), clock.now()).is_ok());
+    assert_eq!(driver.next_warning().map(|warning| warning.kind), Some(WARNING));
 
-    while clock.now().monotonic < Time::ZERO + Duration::from_secs(60) {
+    while clock.now().monotonic < Time::ZERO + TIMEOUT {
         // A lost message must not block the test.
         endpoint.waker().wake();
         driver.pump(&mut endpoint, || clock.now()).unwrap();
         match driver.next_output(&mut endpoint).unwrap() {
             Some(Output::Sync(token)) => driver.durable(token, clock.now()).unwrap(),
-            Some(Output::Event(event)) => return assert_eq!(event, Completed(ID)),
+            Some(Output::Event(event)) => return assert_eq!(P::completed(event).unwrap().id, ID),
             _ => {}
         }
     }
@@ -138,52 +121,79 @@ fn driver_returns_own_messages_to_caller() {
     let mut driver = Driver::<Probe>::recover(NODE, &NODE, Vec::new(), 1).unwrap();
     driver.request(ID, Time::ZERO).unwrap();
     let effects = Vec::from_iter(std::iter::from_fn(|| driver.next_effect().unwrap()));
-    assert!(matches!(effects[..], [Effect::Persist { .. }, Effect::Send { to: NODE, .. }]));
+    assert!(matches!(effects[..], [Effect::Checkpoint { .. }, Effect::Send { to: NODE, .. }]));
 }
 
 #[test]
 fn simulator_conforms() {
-    let test =
-        Campaign::<Probe>::new(&[NODE, NodeId(1)]).test(&MODEL, |id, _| ((), id), outcome_of);
-    let report = test.simulate(0..20).unwrap();
-    assert!(report.holds(), "{report}");
+    for_each!(P in [Probe, Groups<Wrapped>] {
+        let configs = [NODE, NodeId(1)].map(P::config);
+        let campaign = Campaign::<P>::new(&configs);
+        let test = campaign.test(&MODEL, |id, _| ((), P::request(id)), outcome_of::<P>);
+        let report = test.simulate(0..20).unwrap();
+        assert!(report.holds(), "{report}");
+    });
 }
 
 #[test]
 fn explorer_conforms() {
-    let model =
-        Explorer::<Probe, _>::linearizable(&[NODE], &MODEL, [(NODE, ())], |id, ()| id, outcome_of);
-    let explored = model.with_wakes(2).with_crashes(1).with_slow_disks().run().unwrap();
-    assert!(explored.holds(), "{explored}");
+    // Vector clocks and journals make every history a state of its own, so the stack is split.
+    for_each!(P in [
+        Probe, Fifo<Probe>, Snapshotting<CheckedRestore<Probe>, Nothing>, Journaled<Traced<Probe>>
+    ] {
+        let configs = [P::config(NODE)];
+        let request = |id, ()| P::request(id);
+        let model =
+            Explorer::<P, _>::linearizable(&configs, &MODEL, [(NODE, ())], request, outcome_of::<P>);
+        let mut explored = model.with_wakes(1).with_crashes(1).with_slow_disks().run().unwrap();
+
+        // The 24 random bits of `Fifo`'s incarnation cannot be enumerated.
+        explored.untried.retain(|untried| untried.choices != 1 << 24);
+        assert!(explored.holds(), "{explored}");
+    });
 }
 
 #[test]
 fn cap_model_conforms() {
-    // The lowest bit of an ID marks a write.
-    let subject = RegisterSubject::new(
-        2,
-        |node| Probe::recover(&node, Vec::new()).unwrap(),
-        |id, _| RequestId(2 * id.0 + 1),
-        |id| RequestId(2 * id.0),
-        |Completed(RequestId(id))| {
-            let reply = if id % 2 == 1 { RegisterReply::Written } else { RegisterReply::Value(0) };
-            Some((RequestId(id / 2), reply))
-        },
-    );
-    for claim in cap_model::pacelc::classify(&subject).unwrap().claims {
-        assert_eq!(claim.partition.answered_within(u64::MAX), (2, 2));
-    }
+    for_each!(P in [Probe, Wrapped] {
+        // The lowest bit of an ID marks a write.
+        let subject = RegisterSubject::new(
+            2,
+            |node| P::recover(&P::config(node), Vec::new()).unwrap(),
+            |id, _| P::request(RequestId(2 * id.0 + 1)),
+            |id| P::request(RequestId(2 * id.0)),
+            |event| {
+                let RequestId(id) = P::completed(event.clone())?.id;
+                let reply = if id % 2 == 1 { RegisterReply::Written } else { RegisterReply::Value(0) };
+                Some((RequestId(id / 2), reply))
+            },
+        );
+        for claim in cap_model::pacelc::classify(&subject).unwrap().claims {
+            assert_eq!(claim.partition.answered_within(u64::MAX), (2, 2));
+        }
+    });
 }
 
 #[test]
 fn runtime_conforms() {
-    let directory = tempfile::tempdir().unwrap();
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let config = Config::new("conformance", NODE, directory.path(), listener);
-    let (sender, events) = mpsc::channel();
-    let node = Runtime::<Probe>::start(config, &NODE, move |event| _ = sender.send(event)).unwrap();
+    let mut dropped = Vec::new();
+    for_each!(P in [Probe, Groups<Wrapped>] {
+        let directory = tempfile::tempdir().unwrap();
+        for _start in 0..2 {
+            let (notify, notices) = mpsc::channel();
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let config = Config::new("conformance", NODE, directory.path(), listener)
+                .on_notice(move |notice| _ = notify.send(notice));
+            let (sender, events) = mpsc::channel();
+            let handler = move |event| _ = sender.send(P::completed(event));
+            let node = Runtime::<P>::start(config, &P::config(NODE), handler).unwrap();
 
-    node.request(ID).unwrap();
-    assert_eq!(events.recv_timeout(Duration::from_secs(60)), Ok(Completed(ID)));
-    assert_eq!(node.status().unwrap().dropped, 1, "the message to the unknown node");
+            node.request(P::request(ID)).unwrap();
+            assert_eq!(events.recv_timeout(TIMEOUT).unwrap().unwrap().id, ID);
+            let mut notices = std::iter::from_fn(|| notices.recv_timeout(TIMEOUT).ok());
+            assert!(notices.any(|it| matches!(it, Notice::Warning(it) if it.kind == WARNING)));
+            dropped.push(node.status().unwrap().dropped);
+        }
+    });
+    assert_eq!(dropped, [1, 1, 0, 0], "the message to the unknown node, unless `Fifo` drops it");
 }

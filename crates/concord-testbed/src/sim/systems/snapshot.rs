@@ -61,7 +61,7 @@ pub(crate) struct Limits {
     timeout_ms: u64,
     #[serde(default = "default_unacknowledged_max")]
     unacknowledged_max: usize,
-    /// Whether `unacknowledged_max` is expressed as the equivalent limit in bytes.
+    /// Whether `unacknowledged_max` is replaced by the weight of as many of the heaviest messages.
     #[serde(default)]
     limits_bytes: bool,
     #[serde(default)]
@@ -69,6 +69,9 @@ pub(crate) struct Limits {
     /// Whether large reports and shared results exceed the environment's size limit.
     #[serde(default)]
     has_small_frames: bool,
+    /// Whether a bank may pay itself.
+    #[serde(default)]
+    pays_any_member: bool,
     /// If present, the seed runs this restore in place of the banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restore: Option<Plan>,
@@ -118,6 +121,7 @@ impl System for Snapshot {
             limits_bytes: choices.choose(2) == 1,
             acknowledges_early: choices.choose(4) == 3,
             has_small_frames: choices.choose(8) == 7,
+            pays_any_member: choices.choose(2) == 1,
             restore: None,
         }
     }
@@ -141,8 +145,9 @@ impl System for Snapshot {
             ..SnapshotConfig::new(id, members(), TracedConfig::new(id, members(), BALANCE))
         };
 
-        // `Shallow` gives all messages the same weight.
-        let message_bytes = size_of::<<Snapshots as Process>::Message>();
+        // No message weighs more than its inline size and a full counter for each node.
+        let message_bytes =
+            size_of::<<Snapshots as Process>::Message>() + size_of::<u64>() * nodes.len();
         let mut config = FifoConfig::new(id, members(), snapshots);
         if limits.limits_bytes {
             config.unacknowledged_bytes_max =
@@ -175,7 +180,7 @@ impl System for Snapshot {
     }
 
     fn players(case: &Case, limits: &Limits) -> (Clients, Invariants) {
-        (Clients::new(case, Self::CHAOS, limits.has_small_frames), Invariants::default())
+        (Clients::new(case, Self::CHAOS, limits), Invariants::default())
     }
 
     fn details(node: &Node) -> Option<String> {

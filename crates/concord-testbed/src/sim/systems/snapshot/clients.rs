@@ -25,6 +25,7 @@ use snapshot::verify::verify_cut;
 use snapshot::{GlobalSnapshot, SnapshotEvent, SnapshotRequest};
 use transport::{FinalEvent, NodeId, Process, RequestId, Time};
 
+use super::Limits;
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};
 
 /// One in this many operations is a snapshot.
@@ -47,6 +48,8 @@ pub(crate) struct Clients {
     cuts: Vec<Cut>,
     has_crashed: bool,
     has_small_frames: bool,
+    limits_bytes: bool,
+    pays_any_member: bool,
     /// The number of messages that were dropped for their size.
     pub(super) oversized: u64,
     /// The nodes whose sessions were full: their messages may be lost.
@@ -61,7 +64,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    pub(crate) fn new(case: &Case, chaos: Duration, has_small_frames: bool) -> Self {
+    pub(crate) fn new(case: &Case, chaos: Duration, limits: &Limits) -> Self {
         Self {
             remaining: case.shares().collect(),
             pause_ns: case.pause_ns(chaos),
@@ -71,7 +74,9 @@ impl Clients {
             tally: Tally::default(),
             cuts: Vec::new(),
             has_crashed: false,
-            has_small_frames,
+            has_small_frames: limits.has_small_frames,
+            limits_bytes: limits.limits_bytes,
+            pays_any_member: limits.pays_any_member,
             oversized: 0,
             lossy: BTreeSet::new(),
             settled_at: None,
@@ -105,6 +110,11 @@ impl Clients {
         self.settled_at
     }
 
+    /// Whether a session may be full with this many messages. A byte limit admits more light ones.
+    const fn may_be_full(&self, messages: usize) -> bool {
+        messages == UNACKNOWLEDGED_FEW || self.limits_bytes && messages > UNACKNOWLEDGED_FEW
+    }
+
     fn id(&mut self) -> RequestId {
         self.next_id += 1;
         RequestId(self.next_id)
@@ -127,10 +137,11 @@ impl Clients {
     fn transfer(&mut self, from: NodeId, cx: &mut WorkloadContext<'_, Node>) {
         let id = self.id();
         let nodes = cx.nodes().count() as u64;
-        let Some(others) = nodes.checked_sub(1).filter(|&others| others > 0) else {
+        let payees = if self.pays_any_member { nodes } else { nodes - 1 };
+        if payees == 0 {
             return;
-        };
-        let to = (u64::from(from.0) + 1 + cx.choose(others)) % nodes;
+        }
+        let to = (u64::from(from.0) + 1 + cx.choose(payees)) % nodes;
         let amount = 1 + cx.choose(BALANCE / 4);
         let to = NodeId(to as u32);
         let request = SnapshotRequest::Process(Transfer { id, to, amount });
@@ -206,11 +217,9 @@ impl Clients {
             FifoEvent::SessionEnded { end: SessionEnd::PeerRestarted, .. } if self.has_crashed => {
                 return Ok(());
             }
-            FifoEvent::SessionEnded {
-                end: SessionEnd::Full,
-                messages_dropped: UNACKNOWLEDGED_FEW,
-                ..
-            } if self.settled_at.is_none() => {
+            FifoEvent::SessionEnded { end: SessionEnd::Full, messages_dropped, .. }
+                if self.settled_at.is_none() && self.may_be_full(messages_dropped) =>
+            {
                 self.lossy.insert(node);
                 return Ok(());
             }

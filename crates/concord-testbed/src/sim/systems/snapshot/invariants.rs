@@ -3,13 +3,14 @@
 //!
 //! A crash deletes the journal of a node, and a full session drops messages. The channels of such a
 //! node are not checked, and markers are then counted only in the last phase, in which nothing is
-//! lost.
+//! lost. A node's channel to itself opens during the run, so it may carry fewer markers, and must
+//! carry none unless the node pays itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::{Cluster, Observer, Violation};
 use snapshot::SnapshotCounts;
-use snapshot::verify::{InvariantViolation, JournalEntry, NodeCut, verify_channels};
+use snapshot::verify::{Direction, InvariantViolation, JournalEntry, NodeCut, verify_channels};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
@@ -26,6 +27,10 @@ pub(crate) struct Invariants {
     sent: SortedMap<NodeId, u64>,
     /// The time, the node and the marker count of each step that sent markers.
     marker_sends: Vec<(Time, NodeId, u64)>,
+    /// The number of journal entries that have been searched for a payment to the node itself.
+    searched: SortedMap<NodeId, usize>,
+    /// The nodes that have paid themselves, in any incarnation.
+    self_payers: BTreeSet<NodeId>,
 }
 
 impl Invariants {
@@ -58,12 +63,14 @@ impl Invariants {
             let violation =
                 |detail| Some(Violation::new("marker-count", format!("{node} {detail}")));
             let peers = nodes - 1;
+            let channels_max = peers + u64::from(self.self_payers.contains(&node));
+            let expected = |snapshots: u64| snapshots * peers..=snapshots * channels_max;
 
             if let Some(settled_at) = clients.settled_at() {
                 let last =
                     self.marker_sends.iter().filter(|&&(at, by, _)| at >= settled_at && by == node);
                 let sent: u64 = last.map(|(_, _, sent)| sent).sum();
-                if sent != nodes * peers {
+                if !expected(nodes).contains(&sent) {
                     return violation(format!(
                         "sent {sent} markers to {peers} peers for the last {nodes} snapshots"
                     ));
@@ -71,7 +78,7 @@ impl Invariants {
             }
 
             let SnapshotCounts { markers_sent: sent, markers_refused, .. } = *counts;
-            if clients.is_lossless() && (sent != begun * peers || markers_refused > 0) {
+            if clients.is_lossless() && (!expected(begun).contains(&sent) || markers_refused > 0) {
                 return violation(format!(
                     "sent {sent} markers to {peers} peers for {begun} snapshots, and rejected \
                      {markers_refused}"
@@ -94,6 +101,13 @@ impl Observer<Node> for Invariants {
             self.marker_sends.push((cluster.now(), node, sent - before));
         }
 
+        let journal = process.process().process().journal();
+        let searched = self.searched.insert(node, journal.len()).unwrap_or(0);
+        let mut entries = journal[searched..].iter();
+        if entries.any(|entry| entry.direction == Direction::Sent && entry.peer == node) {
+            self.self_payers.insert(node);
+        }
+
         let held = process.process().recordings_len();
         let limit = config.process.recordings_max;
         if held > limit {
@@ -105,6 +119,7 @@ impl Observer<Node> for Invariants {
 
     fn after_crash(&mut self, node: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
         self.sent.remove(&node);
+        self.searched.remove(&node);
         Ok(())
     }
 

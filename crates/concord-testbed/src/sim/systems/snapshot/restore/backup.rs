@@ -106,7 +106,7 @@ fn take(plan: &Plan, members: &[NodeId]) -> Result<GlobalSnapshot<Relay, Ping>, 
             cluster.request(initiator, SnapshotRequest::Take { id: RequestId(1) })?;
         }
         let node = members[random.choose(members.len() as u64) as usize];
-        let request = Entry::draw(number, node, members, &mut random);
+        let request = Entry::draw(number, members, &mut random);
         cluster.request(node, SnapshotRequest::Process(request))?;
 
         if let Some(oldest) = cluster.wire.iter().position(|envelope| envelope.target == node) {

@@ -51,7 +51,7 @@ impl Clients {
 
     fn request(&mut self, node: NodeId, cx: &mut Cx<'_>) {
         let nodes: Vec<NodeId> = cx.nodes().collect();
-        let request = Entry::draw(REQUESTS + self.begun, node, &nodes, cx);
+        let request = Entry::draw(REQUESTS + self.begun, &nodes, cx);
         self.begun += 1;
 
         if cx.request(node, request) {

@@ -109,15 +109,10 @@ impl Ping {
 }
 
 impl Entry {
-    /// A random request for `node`. If the chosen peer is `node` itself, no message is sent.
-    pub(super) fn draw(
-        number: u64,
-        node: NodeId,
-        nodes: &[NodeId],
-        choices: &mut impl Choose,
-    ) -> Self {
+    /// A random request. Its peer may be the node that receives it.
+    pub(super) fn draw(number: u64, nodes: &[NodeId], choices: &mut impl Choose) -> Self {
         let peer = nodes[choices.choose(nodes.len() as u64) as usize];
-        let returns = if peer == node { 0 } else { 1 + choices.choose(3) };
+        let returns = 1 + choices.choose(3);
         Self { peer, ping: Ping { number, returns } }
     }
 }
