@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 
 use crate::NO_OVERFLOW;
 
-const SIZES: [usize; 4] = [50, 500, 5_000, 50_000];
+const SIZES: [usize; 5] = [5, 50, 500, 5_000, 50_000];
 const EDITS_PER_BATCH: u64 = 500;
 const DEVICES: [&str; 3] = ["phone", "laptop", "tablet"];
 

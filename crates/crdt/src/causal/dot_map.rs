@@ -19,7 +19,8 @@ use clocks::Dot;
 use super::{DotIndex, DotRuns, DotStore, Sides};
 use crate::merge::{LOOKUP_RATIO, insert_sorted};
 
-/// Up to this many dots, a linear search costs about as much as maintaining an index.
+/// Up to this many dots, a linear search for a removed dot costs about as much as maintaining an
+/// index. An overwrite names its key, and needs neither.
 const UNINDEXED_MAX: usize = 64;
 
 /// A map from keys to dot stores.
@@ -68,11 +69,16 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
 
     /// Builds an index for this unindexed map, if it has more than [`UNINDEXED_MAX`] dots.
     pub(super) fn index_if_large(&mut self) {
-        let mut count = 0;
-        self.for_each_dot(&mut |_| count += 1);
+        let count = self.dots_len();
         if count > UNINDEXED_MAX {
             self.index = Some(Box::new(DotIndex::of(&self.entries)));
         }
+    }
+
+    fn dots_len(&self) -> usize {
+        let mut count = 0;
+        self.for_each_dot(&mut |_| count += 1);
+        count
     }
 
     /// The number of keys that have a value.
@@ -88,7 +94,7 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
     /// Returns whether the map has changed.
     pub(super) fn replace<'a>(
         &mut self,
-        dots: impl Iterator<Item = Dot<&'a A>>,
+        dots: impl Iterator<Item = Dot<&'a A>> + Clone,
         delta: &Self,
         seen: &DotRuns<A>,
     ) -> bool
@@ -96,6 +102,10 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         A: 'a,
     {
         let sides = &Sides { unseen: seen, their_seen: &DotRuns::new() };
+        if self.index.is_none() {
+            return self.replace_unindexed(dots, delta, sides);
+        }
+
         let mut dots = dots.peekable();
         let only = delta
             .entries
@@ -131,6 +141,42 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
             self.cancel_under(key, dot, seen);
         }
         true
+    }
+
+    /// [`replace`](Self::replace) without an index. An overwrite visits only its own key.
+    fn replace_unindexed<'a>(
+        &mut self,
+        dots: impl Iterator<Item = Dot<&'a A>> + Clone,
+        delta: &Self,
+        sides: &Sides<'_, A>,
+    ) -> bool
+    where
+        A: 'a,
+    {
+        // Only a map that gains dots can need an index. But a set that was converted from an `OrSet`
+        // has none yet, even if it is large.
+        let lacks_index = self.entries.len() > UNINDEXED_MAX;
+        let may_grow = delta.dots_len() > dots.clone().count();
+        if !lacks_index && !may_grow && self.overwrite(dots.clone(), delta, sides) {
+            return true;
+        }
+
+        let mut has_changed = false;
+        for dot in dots {
+            if let Some((key, store)) = self.entries.iter_mut().find(|(_, it)| it.holds(dot)) {
+                has_changed |= store.cancel(sides.unseen);
+                if store.is_empty() {
+                    let key = key.clone();
+                    self.entries.remove(&key);
+                }
+            }
+        }
+
+        has_changed |= self.join(delta, sides);
+        if lacks_index && self.index.is_none() {
+            self.index_if_large();
+        }
+        has_changed
     }
 
     /// [`cancel`](DotStore::cancel), and then [`join`](DotStore::join).
@@ -254,6 +300,23 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
             }
             None => self.cancel(cancelled),
         }
+    }
+
+    fn overwrite<'a>(
+        &mut self,
+        dots: impl Iterator<Item = Dot<&'a A>>,
+        other: &Self,
+        sides: &Sides<'_, A>,
+    ) -> bool
+    where
+        A: 'a,
+    {
+        debug_assert!(self.index.is_none(), "an overwrite updates no index");
+        let mut entries = other.entries.iter();
+        let (Some((key, theirs)), None) = (entries.next(), entries.next()) else {
+            return false;
+        };
+        self.entries.get_mut(key).is_some_and(|ours| ours.overwrite(dots, theirs, sides))
     }
 
     fn join(&mut self, other: &Self, sides: &Sides<'_, A>) -> bool {

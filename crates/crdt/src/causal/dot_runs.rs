@@ -50,7 +50,7 @@ impl<A> DotRuns<A> {
         self.rows.iter().map(|(actor, _)| actor)
     }
 
-    pub(crate) fn runs(&self) -> impl Iterator<Item = (&A, &Run)> {
+    pub(crate) fn runs(&self) -> impl Iterator<Item = (&A, &Run)> + Clone {
         self.rows.iter().flat_map(|(actor, runs)| runs.iter().map(move |run| (actor, run)))
     }
 }

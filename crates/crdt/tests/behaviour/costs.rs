@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use crdt::{Counter, DeltaSet, Diff, Merge, OrMap, OrSet, TryMerge};
+use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrMap, OrSet, TryMerge};
 
 thread_local!(static STEPS: Cell<u64> = const { Cell::new(0) });
 
@@ -119,4 +119,18 @@ fn counter_removal_is_not_quadratic() {
         there.merge(&here.remove(&Id(0), &0).unwrap());
         assert!(there.is_empty());
     });
+}
+
+#[test]
+fn overwrite_costs_no_more_in_a_small_map_than_in_a_large_one() {
+    let steps = |size| {
+        let mut map = OrMap::<Id, MvRegister<u8, Id>>::default();
+        for key in (0..size).chain([size / 2]) {
+            STEPS.set(0);
+            map.update(&Id(0), Id(key), |register| register.set(1)).unwrap();
+        }
+        STEPS.get()
+    };
+    let large = steps(500);
+    (5..=64).for_each(|size| assert!(steps(size) <= large, "{size} keys"));
 }
