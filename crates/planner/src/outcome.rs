@@ -260,8 +260,8 @@ pub struct Timing {
     pub error: f64,
     /// The probability that a read sees a write, keyed by the milliseconds since the write.
     pub consistent_at: BTreeMap<String, f64>,
-    /// k-staleness: the probability that a read sees one of the last k versions, keyed by k. This
-    /// is a lower bound if writes propagate beyond their quorum.
+    /// k-staleness: a lower bound on the probability that a read sees one of the last k versions,
+    /// keyed by k. It is zero if delays favour some quorums, and absent if all quorums intersect.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub consistent_within_versions: BTreeMap<String, f64>,
     /// The time after a write from which 99.9 % of reads see it.
@@ -284,7 +284,7 @@ pub struct Timing {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub write_cdf: Vec<(f64, f64)>,
     /// Milliseconds since a write, with the probability that a read sees it: lower bound, estimate
-    /// and upper bound.
+    /// and upper bound. If sampled, the bounds are those of a confidence interval.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub consistency_curve: Vec<(f64, [f64; 3])>,
 }

@@ -26,20 +26,18 @@
 //! for the model, to 10^-8 in probability per node. See [`times`].
 
 mod times;
+mod versions;
 
 use quorum::Expression;
 use staleness::{
     Estimate, Home, Method, Network, Questions, Quorums, ReadFanout, Repair, StalenessError,
-    Summary, Versions,
+    Summary,
 };
 use transport::NodeId;
 
 use self::times::{Cdf, Mixture, QuorumLatency, Shifted, Sum, Times, Trip};
 use crate::outcome::{LatencyFrom, Percentiles, StaleReads, Timing};
 use crate::plan::{Candidate, Kind, Plan, Staleness};
-
-/// The values of k for which k-staleness is reported.
-const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Results with a larger error than this are reported as `bounded` instead of `exact`.
 const BOUNDED_MIN: f64 = 1e-6;
@@ -69,7 +67,7 @@ pub(crate) fn timing(
     let is_size_based = candidate.kind == Kind::Partial
         || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && reads_contact_only_r;
     let result = match candidate.counts.filter(|_| is_size_based) {
-        Some((r, w)) => size_based_timing(plan, candidate, settings, r, w),
+        Some((r, w)) => size_based_timing(plan, candidate, settings, r, w, notes),
         None => round_trip_timing(plan, candidate, settings),
     };
 
@@ -139,6 +137,7 @@ fn size_based_timing(
     settings: &Staleness,
     r: u32,
     w: u32,
+    notes: &mut Vec<String>,
 ) -> Result<Timing, StalenessError> {
     let n = u32::try_from(candidate.nodes.len()).unwrap_or(u32::MAX);
     let quorums = Quorums::new(n, r, w)?;
@@ -159,13 +158,11 @@ fn size_based_timing(
     };
     let questions = Questions { times_ms: settings.at_ms.clone(), ..Questions::default() };
 
-    let summary =
-        Summary::of(&network(plan, candidate, settings)?, quorums, &sampling, &questions)?;
+    let network = network(plan, candidate, settings)?;
+    let summary = Summary::of(&network, quorums, &sampling, &questions)?;
     let mut timing = of_summary(&summary);
     if !quorums.intersect() {
-        let versions = Versions::of(quorums)?;
-        let within = |k: u32| (k.to_string(), versions.within_probability(k));
-        timing.consistent_within_versions = VERSIONS.into_iter().map(within).collect();
+        timing.consistent_within_versions = versions::lower_bounds(&network, quorums, notes)?;
     }
     Ok(timing)
 }

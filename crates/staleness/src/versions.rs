@@ -2,8 +2,8 @@
 //!
 //! If a write never propagates beyond its quorum (*non-expanding* quorums), a read misses one write
 //! with probability p = C(N-W, R) / C(N, R), and k independent writes with probability p^k (Bailis
-//! et al. 2012, equation 2). Real stores propagate writes further, so 1 - p^k is a lower bound for
-//! them.
+//! et al. 2012, equation 2). This assumes that each write chooses its quorum uniformly at random.
+//! Real stores propagate writes further, so under that assumption 1 - p^k is a lower bound for them.
 
 use core::fmt;
 
@@ -74,7 +74,11 @@ const fn gcd(mut a: u128, mut b: u128) -> u128 {
 }
 
 /// k-staleness: the probability that a read returns one of the last k versions, assuming that
-/// writes never propagate beyond their quorum.
+/// each write reaches a uniformly random quorum, and never propagates beyond it.
+///
+/// **It is no bound if some replicas are nearer than others.** With three replicas in each of two
+/// zones and R = W = 3, it gives 0.95 for one version. But clients use their own zone, so only half
+/// of the reads see the latest write at once. Use a [`Sampler`](crate::Sampler) for such networks.
 ///
 /// ```
 /// use staleness::{Quorums, Versions};

@@ -1,4 +1,5 @@
 //! Tests of parsing, evaluating and comparing plans, in one test binary.
 
+mod bounds;
 mod fuzz;
 mod results;

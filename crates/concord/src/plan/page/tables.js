@@ -116,6 +116,6 @@ const drawDetails = () => {
       ["times", it.method && [it.method, errorOf(it) && "shares " + errorOf(it)].filter(Boolean).join(", ")], ["read latency", said(it.read_latency)], ["write latency", said(it.write_latency)],
       ["99.9 % see it", isNumber(it.t_visibility_999_ms) ? "after " + ms(it.t_visibility_999_ms) : null], ["dominated by", it.dominated_by.join(", ")])),
     quorumRows("Read quorums", it.strategy?.reads), quorumRows("Write quorums", it.strategy?.writes),
-    shareRows("Reads that see a write after", it.consistent_at, (at) => at + " ms"), shareRows("Reads that see one of the last", it.consistent_within_versions, (at) => plural(+at, "version")),
+    shareRows("Reads that see a write after", it.consistent_at, (at) => at + " ms"), shareRows("Lower bound of the reads that see one of the last", it.consistent_within_versions, (at) => plural(+at, "version")),
     [["unknown", "Unknown results"], ["notes", "Notes"]].map(([what, heading]) => it[what].length > 0 && el("div", {}, el("h3", {}, heading), el("ul", {}, it[what].map((text) => el("li", {}, text)))))))));
 };
