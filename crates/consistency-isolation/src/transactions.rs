@@ -6,6 +6,7 @@ mod check;
 mod facts;
 mod generate;
 mod graph;
+mod real_time;
 mod restrict;
 mod rules;
 mod shrink;

@@ -417,6 +417,7 @@ fn check_level(context: Context<'_>, level: Consistency, history: &Transactions)
     let start = Instant::now();
     let mut judgement = budget
         .run_single(|limits, keep_going| transactions::check(history, level, limits, keep_going));
+    let hint = isolation_hints::use_lists(history, level, &judgement);
     let mut reason = None;
     if let Judgement::Holds(order) = &judgement
         && let Err(error) = transactions::verify(history, level, order)
@@ -433,6 +434,7 @@ fn check_level(context: Context<'_>, level: Consistency, history: &Transactions)
     };
     Finding {
         order,
+        hint,
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         core: judgement.anomaly().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
         reason: reason.or_else(|| budget.unknown_reason(&judgement)),
@@ -459,5 +461,9 @@ fn check_all_levels(context: Context<'_>, history: &Transactions) -> Finding {
             names.transactions(title, history, level, judgement)
         });
     finding.notes.extend(isolation_hints::notes_for_all_levels(&map));
+    finding.hint = map
+        .rows
+        .iter()
+        .find_map(|row| isolation_hints::use_lists(history, row.level, &row.judgement));
     finding
 }

@@ -1,10 +1,10 @@
-//! Hints for transaction histories: preexisting rows, and isolation levels that other tools name
-//! differently.
+//! Hints for transaction histories: preexisting rows, long searches, and isolation levels that other
+//! tools name differently.
 
 use consistency::classification::ModelMap;
 use consistency::history::OperationId;
 use consistency::transactions::{MicroOperation, TransactionOutcome, Transactions, check};
-use consistency::verdict::Consistency;
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use consistency::{Format, Value};
 
 use super::budget::Budget;
@@ -15,6 +15,25 @@ use crate::exit::Ending;
 /// The time limit of an additional check, based on the duration of the first.
 fn follow_up_budget(budget: &Budget, finding: &Finding) -> Budget {
     budget.restarted((2.0 * finding.seconds).clamp(0.5, 5.0))
+}
+
+/// A hint for a search that has run out of time or memory, if the history writes registers.
+pub(super) fn use_lists<W>(
+    history: &Transactions,
+    level: Consistency,
+    judgement: &Judgement<W>,
+) -> Option<String> {
+    let is_exhausted = matches!(
+        judgement,
+        Judgement::Unknown(UnknownReason::Interrupted | UnknownReason::MemoryBound)
+    );
+    let mut steps =
+        (0..history.len()).filter_map(|id| history.get(OperationId(id))).flat_map(|it| it.steps);
+    let orders_writes =
+        level.implies(Consistency::Prefix) || level.implies(Consistency::ParallelSnapshotIsolation);
+    (is_exhausted && orders_writes && steps.any(|step| matches!(step, MicroOperation::Write { .. }))).then(|| {
+        "reads of registers do not show the order of the writes: record list appends instead, which are checked far faster".to_owned()
+    })
 }
 
 /// A hint for a violation that is caused by how the history was recorded. Names the option with

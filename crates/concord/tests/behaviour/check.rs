@@ -138,6 +138,18 @@ fn timeout_exits_with_unknown() {
 }
 
 #[test]
+fn timeout_on_registers_recommends_lists() {
+    let dir = temp_dir("recommends-lists");
+    for (write, level) in [("w", "serializable"), ("w", "all"), ("append", "serializable")] {
+        let text = format!("{{:type :ok, :value [[:{write} 1 2]]}}");
+        let flags = ["--consistency", level, "--timeout", "0.000001", "--json"];
+        let output = check(&dir, "h.edn", &text, &flags);
+        assert_eq!(output.code, 3, "{output:?}");
+        assert_eq!(output.json()[0]["hint"].to_string().contains("list appends"), write == "w");
+    }
+}
+
+#[test]
 fn explain_prints_evidence_and_longest_order() {
     let dir = temp_dir("check-explain");
     let output = check(&dir, "h.edn", STALE, &["--model", "register", "--explain"]);

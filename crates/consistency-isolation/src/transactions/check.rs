@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use super::{
     Transactions,
     budget::{Budget, Stop},
+    real_time,
     restrict::keep_only,
     shrink::shrink,
     strong, uncommitted, weak,
@@ -25,7 +26,8 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// the order of the appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends
 /// without a reader are ordered as blind writes of registers are. Registers take polynomial time if
 /// each writer read the version it replaced (Adya's read-modify-write; "mini-transactions" of Huang
-/// and others 2025), otherwise a search (Biswas and Enea 2019).
+/// and others 2025), otherwise a search (Biswas and Enea 2019). It first tries the orders that
+/// respect real time, and may not end on a long history that has none.
 ///
 /// Monotonic atomic view and read atomic take O(n^1.5), and the levels below them O(n log n).
 /// Causal takes O(n·k) for k sessions and indeterminate transactions with readers, so it is
@@ -88,6 +90,12 @@ fn check_with_initial_values(
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Judgement<Vec<OperationId>> {
     let session_level = level.with_sessions();
+    match real_time::find_order(history, session_level, limits, keep_going) {
+        Ok(Some(order)) => return Judgement::Holds(order),
+        Ok(None) => {}
+        Err(stop) => return stop.into(),
+    }
+
     if session_level == level || history.sessions_count() == history.len() {
         decide_and_shrink(history, session_level, limits, keep_going)
     } else {

@@ -39,4 +39,4 @@ pub(super) mod saturate;
 mod search;
 pub(super) mod step;
 
-pub(super) use decide::decide;
+pub(super) use decide::{decide, find_order};

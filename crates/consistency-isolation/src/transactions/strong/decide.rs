@@ -27,6 +27,31 @@ pub(crate) fn decide(
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<OperationId>, Stop> {
+    let on_cycle: OnCycle = |facts, constraints| explain::cycle(facts, constraints).into();
+    decide_with(on_cycle, history, level, limits, keep_going)
+}
+
+/// Like [`decide`], but spends no time on the evidence of a cycle.
+pub(crate) fn find_order(
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Option<Vec<OperationId>> {
+    let on_cycle: OnCycle = |_, _| Stop::Unknown(UnknownReason::NoOrderFound);
+    decide_with(on_cycle, history, level, limits, keep_going).ok()
+}
+
+/// Gives the result for constraints that have a cycle.
+type OnCycle = fn(&Facts<'_>, &mut Constraints<'_, '_>) -> Stop;
+
+fn decide_with(
+    on_cycle: OnCycle,
+    history: &Transactions,
+    level: Consistency,
+    limits: &Limits,
+    keep_going: &mut dyn FnMut() -> bool,
+) -> Result<Vec<OperationId>, Stop> {
     let mut facts = Facts::gather_checked(history, View::of(level), keep_going)?;
     chain::order_registers(&mut facts, level);
     let facts = facts;
@@ -42,13 +67,13 @@ pub(crate) fn decide(
 
     let open = OpenKeys::new(&facts, level);
     if !open.keys.is_empty() {
-        return search(&facts, constraints, &open, limits, keep_going);
+        return search(on_cycle, &facts, constraints, &open, limits, keep_going);
     }
 
     // No version order is left to choose, so any topological order is a witness.
     let nodes = constraints.nodes;
     let Some(order) = constraints.graph().order() else {
-        return Err(explain::cycle(&facts, &mut constraints).into());
+        return Err(on_cycle(&facts, &mut constraints));
     };
     let commits = order.into_iter().filter(|node| nodes.is_commit(*node));
     let transactions = commits.filter_map(|node| nodes.transaction(node));
@@ -61,6 +86,7 @@ pub(crate) fn decide(
 
 /// Decides a history in which the order of some writers is unknown.
 fn search(
+    on_cycle: OnCycle,
     facts: &Facts<'_>,
     mut constraints: Constraints<'_, '_>,
     open: &OpenKeys,
@@ -75,7 +101,7 @@ fn search(
     let graph = constraints.graph();
     if matches!(saturated, Saturated::Cyclic) || graph.order().is_none() {
         drop(graph);
-        return Err(explain::cycle(facts, &mut constraints).into());
+        return Err(on_cycle(facts, &mut constraints));
     }
 
     let search = Search::new(facts, nodes, &graph, open, &chains);

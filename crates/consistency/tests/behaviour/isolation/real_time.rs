@@ -1,8 +1,9 @@
-//! Brute-force tests of strong snapshot isolation and strong read committed over all commit orders.
+//! Brute-force tests of strong snapshot isolation and strong read committed over all commit orders,
+//! and tests of real-time order as a shortcut to the other levels.
 
 use consistency::Limits;
 use consistency::history::OperationId;
-use consistency::transactions::{self, TransactionOutcome, Transactions};
+use consistency::transactions::{self, Plan, TransactionOutcome, Transactions};
 use consistency::verdict::{Consistency, Judgement};
 use testkit::Random;
 
@@ -98,4 +99,45 @@ fn strong_snapshot_isolation_matches_brute_force() {
     compare(level, Consistency::StrongSessionSnapshotIsolation, &|history, order| {
         transactions::verify(history, level, order).is_ok()
     });
+}
+
+/// Checks a level, and counts the calls of `keep_going`, of which `polls_max` succeed.
+fn polled(
+    history: &Transactions,
+    level: Consistency,
+    polls_max: u32,
+) -> (Judgement<Vec<OperationId>>, u32) {
+    let mut polls = 0;
+    let judgement = transactions::check(history, level, &Limits::default(), &mut || {
+        polls += 1;
+        polls != polls_max + 1
+    });
+    (judgement, polls)
+}
+
+#[test]
+fn level_holds_as_quickly_as_its_real_time_variant() {
+    let plan = Plan { sessions: 60, keys: 300, steps: 3, ..Plan::default() };
+    let history = transactions::generate(&plan);
+    for (timed, level) in [
+        (Consistency::StrictSerializable, Consistency::Serializable),
+        (Consistency::StrictSerializable, Consistency::StrongSessionSerializable),
+        (Consistency::StrongSnapshotIsolation, Consistency::SnapshotIsolation),
+        (Consistency::StrongSnapshotIsolation, Consistency::StrongSessionPrefix),
+    ] {
+        let (expected, polls) = polled(&history, timed, 1_000);
+        assert!(expected.holds(), "{timed}");
+        assert_eq!(polled(&history, level, polls).0, expected, "{level}");
+
+        // A single `false` ends the whole check.
+        assert!(matches!(polled(&history, level, 1), (Judgement::Unknown(_), 2)), "{level}");
+    }
+}
+
+#[test]
+fn violation_of_real_time_is_not_held_against_a_level_without_it() {
+    let level = Consistency::Serializable;
+    let history = transactions::generate(&Plan { level, transactions: 200, ..Plan::default() });
+    assert!(polled(&history, Consistency::StrictSerializable, 1_000).0.anomaly().is_some());
+    assert!(polled(&history, level, 1_000).0.holds());
 }
