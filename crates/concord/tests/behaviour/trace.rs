@@ -63,7 +63,7 @@ fn golden_hashes_of_one_seed() {
         "paxos": "51b015f1598f0e46"
         "strong": "2756297868cd1cf0"
         "eventual": "a9c03269e119bfa6"
-        "snapshot": "a88b9fa4e0a0d590"
+        "snapshot": "1c4768260826dcd4"
     "#]]
     .assert_eq(&String::from_iter(output.json().iter().map(line)));
 }

@@ -5,6 +5,9 @@ use super::Change;
 /// A release moves these to [`LATER_CHANGES`](super::LATER_CHANGES).
 pub(super) const UNRELEASED_CHANGES: &[Change] = &[Change {
     package: "concord",
-    reason: "the campaign of Raft draws a further limit, so a seed gives another run",
-    locations: &["behaviour::trace::golden_hashes_of_one_seed"],
+    reason: "the campaigns of Raft and of snapshots draw further settings, so a seed gives another run",
+    locations: &[
+        "behaviour::trace::golden_hashes_of_one_seed",
+        "behaviour::trace::snapshot_trace_matches_golden_file",
+    ],
 }];
