@@ -162,7 +162,8 @@ fn size_based_timing(
     let summary = Summary::of(&network, quorums, &sampling, &questions)?;
     let mut timing = of_summary(&summary);
     if !quorums.intersect() {
-        timing.consistent_within_versions = versions::lower_bounds(&network, quorums, notes)?;
+        timing.consistent_within_versions =
+            versions::lower_bounds(&network, quorums, settings.asks, notes)?;
     }
     Ok(timing)
 }

@@ -2,11 +2,13 @@
 //!
 //! The formula of [`Versions`] needs each write to be acknowledged by a uniformly random quorum.
 //! A client's quorum consists of its nearest replicas, so that holds only if the replicas are
-//! interchangeable. Otherwise writers and readers may always use disjoint quorums.
+//! interchangeable. Otherwise writers and readers may always use disjoint quorums, unless a read
+//! chooses its replicas at random. The formula then holds for one version, but not for more,
+//! because all k writes may have used the same quorum.
 
 use std::collections::BTreeMap;
 
-use staleness::{Home, Network, Quorums, StalenessError, Versions};
+use staleness::{Home, Network, Quorums, ReadFanout, StalenessError, Versions};
 
 /// The values of k for which k-staleness is reported.
 const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
@@ -16,20 +18,27 @@ const SHARE_TOLERANCE: f64 = 1e-9;
 
 const NO_BOUND: &str = "the lower bound for seeing one of the last k versions is 0, because clients \
                         use their nearest replicas instead of random ones";
+const SAME_BOUND: &str = "the lower bound for seeing one of the last k versions does not grow with \
+                          k, because writes use their nearest replicas instead of random ones";
 
-/// The bound for each k. A note explains bounds of zero.
+/// The bound for each k. A note explains bounds below those of the formula.
 pub(super) fn lower_bounds(
     network: &Network,
     quorums: Quorums,
+    fanout: ReadFanout,
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<String, f64>, StalenessError> {
-    if !has_interchangeable_replicas(network) {
-        notes.push(NO_BOUND.to_owned());
-        return Ok(VERSIONS.map(|k| (k.to_string(), 0.0)).into());
+    let versions = Versions::of(quorums)?;
+    if has_interchangeable_replicas(network) {
+        return Ok(VERSIONS.map(|k| (k.to_string(), versions.within_probability(k))).into());
     }
 
-    let versions = Versions::of(quorums)?;
-    Ok(VERSIONS.map(|k| (k.to_string(), versions.within_probability(k))).into())
+    let (bound, note) = match fanout {
+        ReadFanout::All => (0.0, NO_BOUND),
+        ReadFanout::Quorum => (versions.within_probability(1), SAME_BOUND),
+    };
+    notes.push(note.to_owned());
+    Ok(VERSIONS.map(|k| (k.to_string(), bound)).into())
 }
 
 /// Whether the writers, taken together, see the same delays after any permutation of the replicas.

@@ -25,7 +25,12 @@ const SKEWED: Sites =
 
 impl Sites {
     fn evaluate(&self, candidate: &str) -> Outcome {
+        self.evaluate_with_fanout(candidate, "all")
+    }
+
+    fn evaluate_with_fanout(&self, candidate: &str, fanout: &str) -> Outcome {
         let mut lines = vec!["staleness.each.exponential.mean_ms = 1".to_owned()];
+        lines.push(format!("staleness.asks = '{fanout}'"));
         lines.push(format!("staleness.at_ms = [0]\nstaleness.trials = {TRIALS}"));
         for (node, zone) in self.replicas.iter().enumerate() {
             lines.push(format!("nodes.n{node}.zone = 'z{zone}'"));
@@ -91,6 +96,16 @@ fn bound_on_versions_is_valid_and_zero_only_if_replicas_differ() {
         let hits = (0..TRIALS).filter(|_| (quorum() | quorum()) & quorum() != 0).count();
         assert!(bounds["2"] <= hits as f64 / TRIALS as f64 + margin(0.5));
     }
+}
+
+#[test]
+fn random_reads_keep_the_bound_for_one_version() {
+    let outcome = SKEWED.evaluate_with_fanout("protocol = 'partial', r = 2, w = 2", "quorum");
+    let timing = outcome.timing.unwrap();
+
+    // Three of the ten pairs of five replicas avoid a given pair.
+    assert!(timing.consistent_within_versions.values().all(|bound| (bound - 0.7).abs() < 1e-9));
+    assert!(timing.consistent_at["0"] >= 0.7 - margin(0.7));
 }
 
 /// Asserts that the percentiles of `latency`, for clients in these zones, lie within their bounds.
