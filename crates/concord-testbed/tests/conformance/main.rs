@@ -17,11 +17,11 @@ use cap_model::{RegisterReply, RegisterSubject};
 use explorer::Explorer;
 use runtime::{Config, Notice, Runtime};
 use simulator::{Campaign, Specification};
-use snapshot::Snapshotting;
 use snapshot::fifo::Fifo;
 use snapshot::restore::{CheckedRestore, Restored};
 use snapshot::trace::Traced;
 use snapshot::verify::Journaled;
+use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 use transport::cluster::Cluster;
 use transport::driver::{Driver, Output, SystemClock};
 use transport::groups::Groups;
@@ -94,6 +94,32 @@ fn check_in_cluster<P: Stack>() {
         assert_eq!(cluster.running(NODE).unwrap().probe().requests, 2 * round);
     }
     assert_eq!(choices, [0, 1].into());
+}
+
+/// The snapshot begins while the early message has arrived, and the other waits for the disk.
+#[test]
+fn snapshot_records_message_that_waits_for_the_disk() {
+    let config = |node| SnapshotConfig::new(node, [node], node);
+    let mut cluster = Cluster::<Snapshotting<Probe>>::new([NODE], config).start().unwrap();
+    cluster.request(NODE, SnapshotRequest::Process(RequestId(2))).unwrap();
+    cluster.run(TIMER * 10).unwrap();
+    cluster.take_events(NODE);
+
+    cluster.sync_at_once(false);
+    cluster.request(NODE, SnapshotRequest::Process(ID)).unwrap();
+    cluster.settle().unwrap();
+    cluster.request(NODE, SnapshotRequest::Take { id: RequestId(3) }).unwrap();
+    cluster.sync(NODE).unwrap();
+    cluster.run(TIMER * 10).unwrap();
+
+    let events = cluster.take_events(NODE);
+    let [SnapshotEvent::Taken { snapshot, .. }, SnapshotEvent::Process(completed)] = &events[..]
+    else {
+        panic!("{events:?}");
+    };
+    assert_eq!(completed.id, ID);
+    assert_eq!(snapshot.states[&NODE].pending[&ID], [Token::NONE].into());
+    assert!(matches!(snapshot.channel(NODE, NODE), [(ID, after)] if *after != Token::NONE));
 }
 
 fn check_in_driver<P: Stack>() {
