@@ -212,8 +212,10 @@ where
     /// Whether `peer` is this node, and its session follows rule 5. A node that is listed among its
     /// own peers has an ordinary session instead.
     fn is_loopback(&self, peer: NodeId, cx: &Context<'_, Self>) -> bool {
-        cx.node() == Some(peer)
-            && self.session_index(peer).is_none_or(|index| index == self.peers_len)
+        match self.session_index(peer) {
+            Some(index) => index == self.peers_len,
+            None => cx.node() == Some(peer),
+        }
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {

@@ -159,6 +159,8 @@ impl<P: Process> Process for Traced<P> {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let tracer = &mut self.tracer;
+        cx.name_node(tracer.node);
+
         let (input, kind) = match input {
             Input::Message { from, message } => {
                 let Stamped { clock, message } = message;

@@ -51,7 +51,7 @@ pub(crate) struct Tracer {
     pub(crate) trace: Trace,
     pub(crate) stamps_refused: u64,
     pub(crate) events_uncounted: u64,
-    node: NodeId,
+    pub(crate) node: NodeId,
     slot: usize,
     reserved: Reservation,
     spares: ClockPool,

@@ -120,8 +120,16 @@ impl<'a, P: Process> Context<'a, P> {
         }
     }
 
-    /// This node's ID, if the environment has [named it](Self::with_node), as every environment of
-    /// this workspace does.
+    /// Names the node for the rest of this step, unless it already has a name. The enclosing
+    /// wrappers then recognize its messages to itself in an environment that names no nodes.
+    pub const fn name_node(&mut self, node: NodeId) {
+        if self.node.is_none() {
+            self.node = Some(node);
+        }
+    }
+
+    /// This node's ID, if it is known. Every environment of this workspace
+    /// [names it](Self::with_node).
     #[must_use]
     pub const fn node(&self) -> Option<NodeId> {
         self.node
@@ -333,7 +341,7 @@ impl<'a, P: Process> Context<'a, P> {
         verify: Option<VerifyWrapped<'_, Q::Record>>,
         step: impl FnOnce(&mut Context<'_, Q>),
     ) {
-        step(&mut Context {
+        let mut nested = Context {
             now: self.now,
             wall: self.wall,
             node: self.node,
@@ -344,7 +352,10 @@ impl<'a, P: Process> Context<'a, P> {
             owner,
             verify,
             size_check: None,
-        });
+        };
+        step(&mut nested);
+
+        self.node = nested.node;
         self.effects.adopt_marks(inner);
     }
 

@@ -363,8 +363,13 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         let checks = cx.verifier_chain(self.verifier);
         let verify = |record| checks(Record::Log { group, record });
         let fits = self.tagged_limit.for_inner(cx, |message| Message { group, message });
-        let step =
-            |cx: &mut Context<'_, P>| member.process.step(input, &mut cx.with_size_check(&fits));
+        let step = |cx: &mut Context<'_, P>| {
+            let mut checked = cx.with_size_check(&fits);
+            member.process.step(input, &mut checked);
+            if let Some(node) = checked.node() {
+                cx.name_node(node);
+            }
+        };
         cx.nested_in_group(&mut effects, group.0, before, Some(&verify), step);
         self.rules = self.rules.max(member.process.rules());
 

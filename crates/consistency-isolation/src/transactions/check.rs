@@ -26,8 +26,8 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// the order of the appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends
 /// without a reader are ordered as blind writes of registers are. Registers take polynomial time if
 /// each writer read the version it replaced (Adya's read-modify-write; "mini-transactions" of Huang
-/// and others 2025), otherwise a search (Biswas and Enea 2019). It first tries the orders that
-/// respect real time, and may not end on a long history that has none.
+/// and others 2025), otherwise a search (Biswas and Enea 2019). The search first tries the orders
+/// that respect real time, and may not end on a long history that has none.
 ///
 /// Monotonic atomic view and read atomic take O(n^1.5), and the levels below them O(n log n).
 /// Causal takes O(n·k) for k sessions and indeterminate transactions with readers, so it is

@@ -35,7 +35,7 @@ impl<K, S, A> DotMap<K, S, A> {
         Self::unindexed(BTreeMap::new())
     }
 
-    /// Creates a map of leaves without an index, so the keys need not be `Clone`. The first merge
+    /// Creates a map of leaves without an index, so the keys need not be `Clone`. A later merge
     /// builds the index.
     pub(crate) const fn unindexed(entries: BTreeMap<K, S>) -> Self {
         Self { entries, index: None }

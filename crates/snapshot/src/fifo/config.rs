@@ -27,7 +27,7 @@ pub const FRAME_BYTES: usize = 64;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct FifoConfig<C> {
     /// The nodes with which this node has sessions. Messages to other nodes are dropped and
-    /// counted. The node itself needs no entry, provided that the environment
+    /// counted. The node itself needs no entry, provided that the environment or an inner wrapper
     /// [names it](transport::Context::node).
     pub peers: Vec<NodeId>,
     /// The size of the send window and of the receiver's reorder buffer, in messages. Must be

@@ -8,7 +8,8 @@
 //!
 //! Invariant: a closed channel is empty. So it needs no marker, and the snapshots that began before
 //! it opened rightly omit it. A message in the network can outlive its sender's crash, which is why
-//! the state is durable before the first message leaves.
+//! the state is durable before the first message leaves. A lost disk closes the channel: `Fifo`
+//! then drops the earlier messages, and without `Fifo` they arrive unrecorded.
 
 use alloc::vec::Vec;
 

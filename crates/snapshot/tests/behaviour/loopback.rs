@@ -1,17 +1,18 @@
 //! A node's messages to itself are delivered, recorded and restored like any others.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use snapshot::fifo::{Fifo, FifoConfig};
-use snapshot::restore::CheckedRestore;
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent};
+use snapshot::restore::{CheckedRestore, Restored, RestoredConfig};
 use snapshot::{
     GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotRecord, SnapshotRequest, Snapshotting,
 };
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{
-    Context, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 use crate::sim::{Node, Sim, in_order, mesh, send, take, taken, verify_all};
@@ -205,6 +206,40 @@ fn fifo_warns_once_if_it_cannot_recognize_its_node() {
         node.step(input, &mut cx.with_warnings(&mut warnings));
     }
     assert!(warnings.iter().map(|warning| warning.kind).eq(["unnamed-node"]));
+}
+
+/// A program of 0.1.5 builds its contexts without the node.
+#[test]
+fn snapshot_completes_in_a_loop_that_names_no_node() {
+    type Stack = Fifo<Restored<Snapshotting<Courier>>>;
+    let process = SnapshotConfig::new(A, [A], ());
+    let config = RestoredConfig { process, records: vec![], messages: vec![] };
+    let mut node = Stack::recover(&FifoConfig::new(A, [A], config), vec![]).unwrap();
+
+    let requests = [SnapshotRequest::Process(vec![A]), SnapshotRequest::Take { id: RequestId(1) }];
+    let mut inputs = VecDeque::from([Input::Start]);
+    inputs.extend(requests.map(Input::Request));
+    let (mut choices, mut effects) = (Seeded::new(1), Effects::new());
+    let mut recorded = Vec::new();
+    while let Some(input) = inputs.pop_front() {
+        node.step(input, &mut Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects));
+        for effect in effects.drain() {
+            match effect {
+                Effect::Send { message, .. } => {
+                    inputs.push_back(Input::Message { from: A, message })
+                }
+                Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
+                    inputs.push_back(Input::Durable(token));
+                }
+                Effect::Emit { event, .. } => {
+                    if let FifoEvent::Process(SnapshotEvent::Taken { snapshot, .. }) = event {
+                        recorded.push(snapshot.channel(A, A).len());
+                    }
+                }
+            }
+        }
+    }
+    assert_eq!(recorded, [1]);
 }
 
 #[test]
