@@ -272,7 +272,7 @@ fn join_leave_backup_and_restore_keep_keys() {
 
     let Outcome(code, text) = ctl(port, &["remove", "1"]);
     assert!(text.contains("was removed") && code == 0, "{text}");
-    assert_eq!(one.terminate(), Some(0));
+    assert_eq!(one.exit_code(), Some(2), "a removed node exits by itself");
     let mut client = Client::connect(port + 1).expect("a server");
     let list = client.call_lines(&["LRANGE", "list", "0", "-1"]).expect("a reply");
     assert_eq!(list, ["*2", "$1", "a", "$1", "b"]);
