@@ -1,7 +1,7 @@
 //! Snapshots over `Fifo` on slow links: streams, large reports, and markers behind load.
 //!
-//! `Fifo` keeps its default `Weigh`, so it does not know the sizes. With `--nocapture`, each case
-//! prints its costs.
+//! No `Weigh` counts the payloads, so `Fifo` does not know their sizes. With `--nocapture`, each
+//! case prints its costs.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -20,6 +20,9 @@ const SECOND: Duration = Duration::from_secs(1);
 
 type Net = Links<Fifo<Snapshotting<Host>, SnapshotWeight>>;
 
+/// The size of a payload. It is on the heap, as the payload would be: an inline message is small.
+type Payload = Box<usize>;
+
 /// Sends a message of the requested size. Its state counts as [`LARGE_BYTES`].
 #[derive(Clone, Debug, Default)]
 struct Host {
@@ -28,7 +31,7 @@ struct Host {
 }
 
 impl Process for Host {
-    type Message = usize;
+    type Message = Payload;
     type Request = (NodeId, usize);
     type Event = ();
     type Record = ();
@@ -37,9 +40,9 @@ impl Process for Host {
         match input {
             Input::Request((target, bytes)) => {
                 self.sent_bytes += bytes;
-                cx.send(target, bytes);
+                cx.send(target, Box::new(bytes));
             }
-            Input::Message { message, .. } => self.received_bytes += message,
+            Input::Message { message, .. } => self.received_bytes += *message,
             _ => {}
         }
     }
@@ -58,18 +61,22 @@ impl Recover for Host {
     }
 }
 
-fn size(frame: &Frame<SnapshotMessage<usize, Host>>) -> usize {
+fn size(frame: &Frame<SnapshotMessage<Payload, Host>>) -> usize {
     let FrameBody::Message { message, .. } = &frame.body else {
         return HEADER_BYTES;
     };
     let payload = match message {
-        SnapshotMessage::Process(bytes) => *bytes,
+        SnapshotMessage::Process(bytes) => **bytes,
         SnapshotMessage::Report(report) => report.outcome.as_ref().map_or(0, |local| {
-            LARGE_BYTES + local.channels.iter().flat_map(|it| &it.messages).sum::<usize>()
+            LARGE_BYTES + total_bytes(local.channels.iter().flat_map(|it| &it.messages))
         }),
         _ => 0,
     };
     HEADER_BYTES + payload
+}
+
+fn total_bytes<'a>(payloads: impl Iterator<Item = &'a Payload>) -> usize {
+    payloads.map(|bytes| **bytes).sum()
 }
 
 fn start(shape: Shape, nodes: u32) -> Net {
@@ -94,7 +101,7 @@ fn take_snapshot(net: &mut Net) -> bool {
     };
     let sent: usize = snapshot.states.values().map(|host| host.sent_bytes).sum();
     let received: usize = snapshot.states.values().map(|host| host.received_bytes).sum();
-    assert_eq!(sent, received + snapshot.channels.values().flatten().sum::<usize>());
+    assert_eq!(sent, received + total_bytes(snapshot.channels.values().flatten()));
     true
 }
 
