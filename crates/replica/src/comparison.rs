@@ -42,10 +42,10 @@ use core::fmt::{Display, Write};
 use core::mem;
 use core::time::Duration;
 
-use raft_core::{Index, Members, Raft, Term};
+use raft_core::{Index, Members, Raft};
 use transport::{Context, NodeId, Process, Time, Warning};
 
-use fence::Withholding;
+use fence::{Handover, Withholding};
 pub use table::{Comparison, Verdict};
 use table::{Definition, Table};
 
@@ -79,8 +79,8 @@ pub struct Scanned<D> {
 
 impl<D> Scanned<D> {
     /// Creates a result. Without a `digest`, this node does not take part in the comparison.
-    /// `cooldown` is the cooldown before it requests the next periodic comparison, and should grow
-    /// with the cost of the scan.
+    /// `cooldown` is the minimum delay before it requests the next periodic comparison, and should
+    /// grow with the cost of the scan.
     pub const fn new(digest: Option<D>, cooldown: Duration) -> Self {
         Self { digest, cooldown }
     }
@@ -92,16 +92,20 @@ pub struct Progress<S> {
     /// The end of the recovered log, which the process sets. Comparisons up to this index are not
     /// repeated.
     pub recovered_to: Index,
+    /// The scan in progress. A new comparison or a snapshot drops it.
     running: Option<Running<S>>,
     /// Whether a scan has ended since the state was last loaded.
     has_scanned: bool,
+    /// A copy of the verdicts for the machine, as of the last [`Comparisons::advance`].
     fenced: Vec<NodeId>,
 }
 
 #[derive(Clone, Debug)]
 struct Running<S> {
     scan: S,
+    /// The entry whose state is scanned.
     index: Index,
+    /// When the scan began. The machine has no clock, so the next `advance` sets it.
     since: Option<Time>,
 }
 
@@ -165,24 +169,28 @@ pub struct Comparisons<D> {
     table: Table<D>,
     /// The time between periodic comparisons, or `None` to compare only on request.
     interval: Option<Duration>,
+    /// Whether a divergence fences this node, instead of only raising a warning.
     fences: bool,
+    /// Tells which digests are comparable.
     definition: Definition<D>,
     /// When the next scan step is due.
     step_at: Option<Time>,
     /// The earliest time at which this node may request another comparison.
     request_at: Option<Time>,
-    /// When to send the table, and how many more times.
+    /// When to send the table next.
     send_at: Option<Time>,
+    /// How many more copies to send, even if the table shows no difference.
     repeats: u8,
-    /// The earliest of these three times.
+    /// The earliest of these three times, as of the last `schedule`.
     deadline: Option<Time>,
     /// The index of the comparison that found this node diverged.
     diverged_at: Option<Index>,
+    /// Whether this node was fenced after the last `advance`, which has yet to report it.
     is_newly_fenced: bool,
     /// Set when the first snapshot is withheld, and cleared when another node leads.
     withholding: Option<Withholding>,
-    /// The term of this node's last handover, and the deadline of that handover.
-    handover: Option<(Term, Time)>,
+    /// This node's last handover since it diverged.
+    handover: Option<Handover>,
 }
 
 impl<D: Copy + Display + Ord> Comparisons<D> {
@@ -250,7 +258,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             return;
         }
         // The sender may have missed the comparison that resolved this difference.
-        if rows.iter().any(|row| row.verdict().0.is_difference()) {
+        if rows.iter().any(|row| row.current_verdict().is_difference()) {
             self.send_by(cx.now() + REPEAT_INTERVAL, 1);
         }
         self.record(rows, raft, cx);
@@ -281,7 +289,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             actions.compares = self.wants_comparison(progress, raft, now);
         }
 
-        let diverged = self.rows().iter().filter(|row| row.verdict().0 == Verdict::Diverged);
+        // The machine plans leadership transfers, and must know whom to avoid.
+        let diverged = self.rows().iter().filter(|row| row.current_verdict() == Verdict::Diverged);
         progress.fenced = diverged.map(|row| row.node).collect();
         progress.fenced.retain(|node| self.fences || *node != raft.config().id());
 
@@ -359,6 +368,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let Some(Scanned { digest, cooldown }) = scan.step(now.since(since.unwrap_or(now))) else {
             return;
         };
+
         let index = *index;
         progress.running = None;
         progress.has_scanned = true;
@@ -377,7 +387,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         raft: &Raft<C>,
         cx: &mut Context<'_, P>,
     ) {
-        let (Some(members), own) = (raft.members(), raft.config().id()) else { return };
+        let Some(members) = raft.members() else { return };
+        let own = raft.config().id();
         let before = self.table.clone();
         self.table.merge(rows, members, own, self.definition);
         if self.table == before {
@@ -392,9 +403,9 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             }
         }
 
-        let verdict = self.rows().iter().find(|row| row.node == own).map(Comparison::verdict);
-        let diverged_at =
-            verdict.and_then(|(it, index)| (it == Verdict::Diverged).then_some(index));
+        // A new divergence of this node starts with fresh timers.
+        let own_row = self.rows().iter().find(|row| row.node == own);
+        let diverged_at = own_row.and_then(Comparison::diverged_at);
         if diverged_at.is_some() && self.diverged_at.is_none() {
             self.is_newly_fenced = self.fences;
             self.withholding = None;
@@ -420,6 +431,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.repeats = self.repeats.saturating_sub(1);
         let is_repeated = self.repeats > 0 || self.table.has_difference();
         self.send_at = is_repeated.then(|| now + REPEAT_INTERVAL);
+
+        // A node that may have been repaired does not wait for the next periodic comparison.
         if self.wants_recheck(progress, raft)
             && self.request_at.is_none_or(|at| at > now + RETRY_INTERVAL)
         {
@@ -433,6 +446,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.verdict_of(raft.config().id()).is_difference() && !progress.has_scanned
     }
 
+    /// Whether to request a comparison now. Also schedules the next attempt.
     fn wants_comparison<S, C>(
         &mut self,
         progress: &Progress<S>,
@@ -445,6 +459,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let is_useful = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
         let is_wanted = is_periodic && raft.leader() == Some(own) && is_useful
             || self.wants_recheck(progress, raft);
+
         self.request_at = (is_periodic || is_wanted).then(|| now + RETRY_INTERVAL);
         is_wanted && raft.leader().is_some() && progress.running.is_none()
     }

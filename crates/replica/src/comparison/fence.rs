@@ -10,11 +10,16 @@
 //! verdicts.
 //!
 //! To Raft, the fence looks like message loss, so it cannot affect Raft's safety.
+//!
+//! # State
+//!
+//! Owns the `withholding` and `handover` of [`Comparisons`], and changes nothing else.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use raft_core::Message as Raft;
+use raft_core::Term;
 use raft_core::status::Peer;
 use transport::{Context, NodeId, Process, Time, Warning};
 
@@ -30,8 +35,19 @@ const HANDOVER_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a warn-only node makes the cluster wait for a member with the correct state.
 const WITHHOLDING_MAX: Duration = Duration::from_secs(5);
 
+/// A diverged leader's attempt to transfer its leadership.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Handover {
+    /// The term that it led.
+    term: Term,
+    /// When a fenced node gives up, and steps down.
+    end: Time,
+}
+
+/// A diverged node's snapshots that a peer has needed.
 #[derive(Debug)]
 pub(super) struct Withholding {
+    /// Since when a warn-only node has waited for another voter that can lead.
     since: Time,
     /// The voters that are sent a snapshot anyway.
     exempt: Vec<NodeId>,
@@ -46,14 +62,19 @@ impl<D> Comparisons<D> {
         raft: &raft_core::Raft<C>,
         now: Time,
     ) -> bool {
-        let (true, Message::Raft(message)) = (self.must_not_lead(raft), message) else {
+        if !self.must_not_lead(raft) {
+            return false;
+        }
+        let Message::Raft(message) = message else {
             return false;
         };
+
         match message {
             Raft::PreVoteReply { granted, .. } | Raft::VoteReply { granted, .. } => *granted,
             Raft::TimeoutNow { .. } => true,
+            // Without responses, the leader loses its quorum and steps down.
             Raft::AppendReply { .. } | Raft::SnapshotReply { .. } => {
-                let is_over = |(term, end)| term == raft.term() && end <= now;
+                let is_over = |Handover { term, end }| term == raft.term() && end <= now;
                 leads(raft) && self.handover.is_some_and(is_over)
             }
             _ => false,
@@ -71,7 +92,11 @@ impl<D> Comparisons<D> {
     ) -> bool {
         let withholds = self.diverged_at.is_some()
             && matches!(message, Message::Raft(Raft::InstallSnapshot { .. }))
-            && self.withholding.as_ref().is_none_or(|it| !it.exempt.contains(&to));
+            && self
+                .withholding
+                .as_ref()
+                .is_none_or(|withholding| !withholding.exempt.contains(&to));
+
         if withholds && self.withholding.is_none() {
             self.withholding = Some(Withholding { since: cx.now(), exempt: Vec::new() });
             let text = format_args!(
@@ -129,18 +154,22 @@ impl<D> Comparisons<D> {
         raft: &raft_core::Raft<C>,
         now: Time,
     ) -> bool {
+        // A fenced leader tries once in its term. A warn-only one retries while it has a successor.
         let is_due = if self.must_not_lead(raft) {
-            leads(raft) && self.handover.is_none_or(|(term, _)| term != raft.term())
+            leads(raft) && self.handover.is_none_or(|Handover { term, .. }| term != raft.term())
         } else {
             successor.is_some()
-                && self.handover.is_none_or(|(_, end)| end + HANDOVER_RETRY_INTERVAL <= now)
+                && self
+                    .handover
+                    .is_none_or(|Handover { end, .. }| end + HANDOVER_RETRY_INTERVAL <= now)
         };
         if is_due {
-            self.handover = Some((raft.term(), now + HANDOVER_MAX));
+            self.handover = Some(Handover { term: raft.term(), end: now + HANDOVER_MAX });
         }
         is_due
     }
 
+    /// Whether this node is fenced, and another voter may lead instead.
     fn must_not_lead<C>(&self, raft: &raft_core::Raft<C>) -> bool {
         let may_lead = |node| self.table.verdict_of(node) != Verdict::Diverged;
         self.fences && self.diverged_at.is_some() && other_voters(raft).into_iter().any(may_lead)

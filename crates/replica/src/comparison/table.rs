@@ -15,6 +15,9 @@ use alloc::vec::Vec;
 use raft_core::{Index, Members};
 use transport::NodeId;
 
+/// Stands for a missing entry in the public API and on the wire. The log begins at index 1.
+const NO_ENTRY: Index = Index(0);
+
 /// The result of comparing a node's state with those of the others.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "lowercase"))]
@@ -59,37 +62,55 @@ pub struct Comparison<D> {
     pub index: Index,
     /// The digest of its state.
     pub digest: D,
-    /// The latest log index at which the member had each verdict, or zero.
-    agreed: Index,
-    differed: Index,
-    diverged: Index,
+    /// The latest entry at which the member agreed with a majority, if any.
+    agreed: Option<Index>,
+    /// The latest entry at which it differed from any other node.
+    differed: Option<Index>,
+    /// The latest entry at which it differed from a majority.
+    diverged: Option<Index>,
 }
 
 impl<D> Comparison<D> {
     /// Returns the verdict, and the entry of the comparison that led to it.
     #[must_use]
     pub fn verdict(&self) -> (Verdict, Index) {
+        let verdict = self.current_verdict();
+        let index = match verdict {
+            Verdict::Diverged => self.diverged,
+            Verdict::Differs => self.differed,
+            Verdict::Agrees => self.agreed,
+            Verdict::Unknown => None,
+        };
+        (verdict, index.unwrap_or(NO_ENTRY))
+    }
+
+    /// The verdict alone. `None` precedes every entry, so any difference stands until an agreement.
+    pub(super) fn current_verdict(&self) -> Verdict {
         if self.diverged > self.agreed {
-            (Verdict::Diverged, self.diverged)
+            Verdict::Diverged
         } else if self.differed > self.agreed {
-            (Verdict::Differs, self.differed)
-        } else if self.agreed > Index(0) {
-            (Verdict::Agrees, self.agreed)
+            Verdict::Differs
+        } else if self.agreed.is_some() {
+            Verdict::Agrees
         } else {
-            (Verdict::Unknown, Index(0))
+            Verdict::Unknown
         }
+    }
+
+    /// The entry at which the member diverged, unless it has agreed since.
+    pub(super) fn diverged_at(&self) -> Option<Index> {
+        if self.current_verdict() == Verdict::Diverged { self.diverged } else { None }
     }
 }
 
 impl<D: Copy + Ord> Comparison<D> {
     pub(super) const fn new(node: NodeId, index: Index, digest: D) -> Self {
-        Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
+        Self { node, index, digest, agreed: None, differed: None, diverged: None }
     }
 
-    /// The row of a restarted node, which has a stored verdict but no digest. A comparison at entry
-    /// zero never changes a verdict.
-    pub(super) const fn recalled(node: NodeId, diverged: Index, placeholder: D) -> Self {
-        Self { diverged, ..Self::new(node, Index(0), placeholder) }
+    /// The row of a restarted node, which has a stored verdict but no digest.
+    pub(super) fn recalled(node: NodeId, diverged: Index, placeholder: D) -> Self {
+        Self { diverged: entry(diverged), ..Self::new(node, NO_ENTRY, placeholder) }
     }
 
     /// Encodes the row for a note, as six little-endian numbers of 8 bytes: the node, the index,
@@ -97,6 +118,8 @@ impl<D: Copy + Ord> Comparison<D> {
     #[must_use]
     pub fn encode(&self, number: fn(D) -> u64) -> Vec<u8> {
         let Self { node, index, digest, agreed, differed, diverged } = *self;
+        let [agreed, differed, diverged] =
+            [agreed, differed, diverged].map(|index| index.unwrap_or(NO_ENTRY));
         let numbers = [node.0.into(), index.0, number(digest), agreed.0, differed.0, diverged.0];
         numbers.map(u64::to_le_bytes).as_flattened().to_vec()
     }
@@ -107,11 +130,12 @@ impl<D: Copy + Ord> Comparison<D> {
         let (numbers, []) = bytes.as_chunks() else { return None };
         let numbers: [[u8; 8]; 6] = numbers.try_into().ok()?;
         let [node, index, number, verdicts @ ..] = numbers.map(u64::from_le_bytes);
-        let [agreed, differed, diverged] = verdicts.map(Index);
+        let [agreed, differed, diverged] = verdicts.map(Index).map(entry);
         let node = NodeId(node.try_into().ok()?);
         Some(Self { node, index: Index(index), digest: digest(number), agreed, differed, diverged })
     }
 
+    /// Merges another row of the same member. The order of merges does not matter.
     fn merge(&mut self, other: &Self) {
         (self.index, self.digest) = (self.index, self.digest).max((other.index, other.digest));
         self.agreed = self.agreed.max(other.agreed);
@@ -120,20 +144,27 @@ impl<D: Copy + Ord> Comparison<D> {
     }
 }
 
+/// Converts an index that may be [`NO_ENTRY`].
+fn entry(index: Index) -> Option<Index> {
+    (index != NO_ENTRY).then_some(index)
+}
+
 /// Identifies the function that has computed a digest.
 pub(super) type Definition<D> = fn(D) -> u32;
 
 /// At most one row for each member, in the order of their IDs.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Table<D>(Vec<Comparison<D>>);
+pub(super) struct Table<D> {
+    rows: Vec<Comparison<D>>,
+}
 
 impl<D: Copy + Ord> Table<D> {
     pub(super) const fn new() -> Self {
-        Self(Vec::new())
+        Self { rows: Vec::new() }
     }
 
     pub(super) fn of(row: Comparison<D>) -> Self {
-        Self(alloc::vec![row])
+        Self { rows: alloc::vec![row] }
     }
 
     /// Merges `rows`, drops the rows of peers that are no longer members, and recomputes the
@@ -148,18 +179,18 @@ impl<D: Copy + Ord> Table<D> {
         let mut ids = members.ids();
         // A node can still be elected while its removal is not committed.
         ids.push(own);
-        self.0.retain(|row| ids.contains(&row.node));
+        self.rows.retain(|row| ids.contains(&row.node));
 
         for row in rows.iter().filter(|row| ids.contains(&row.node)) {
-            let at = self.0.partition_point(|known| known.node < row.node);
-            match self.0.get_mut(at).filter(|known| known.node == row.node) {
-                Some(known) => known.merge(row),
-                None => self.0.insert(at, *row),
+            let at = self.rows.partition_point(|known| known.node < row.node);
+            match self.rows.get_mut(at) {
+                Some(known) if known.node == row.node => known.merge(row),
+                _ => self.rows.insert(at, *row),
             }
         }
 
-        for at in 0..self.0.len() {
-            self.0[at] = self.with_verdict(self.0[at], members, definition);
+        for at in 0..self.rows.len() {
+            self.rows[at] = self.with_verdict(self.rows[at], members, definition);
         }
     }
 
@@ -170,10 +201,16 @@ impl<D: Copy + Ord> Table<D> {
         members: &Members,
         definition: Definition<D>,
     ) -> Comparison<D> {
-        let index = row.index;
-        let comparable = self.0.iter().filter(|other| other.index == index);
+        // A recalled row has only a placeholder for a digest.
+        let Some(index) = entry(row.index) else {
+            return row;
+        };
+
+        // Digests of another entry or definition differ even between correct nodes.
+        let comparable = self.rows.iter().filter(|other| other.index == index);
         let own_definition = definition(row.digest);
         let comparable = comparable.filter(|other| definition(other.digest) == own_definition);
+        // The number of voters that have a digest.
         let support = |digest: D| {
             let equal = comparable.clone().filter(|other| other.digest == digest);
             equal.filter(|other| members.voters().contains(&other.node)).count()
@@ -181,13 +218,13 @@ impl<D: Copy + Ord> Table<D> {
 
         let majority = members.voters().members().count() / 2 + 1;
         if support(row.digest) >= majority {
-            row.agreed = row.agreed.max(index);
+            row.agreed = row.agreed.max(Some(index));
         }
         for other in comparable.clone().filter(|other| other.digest != row.digest) {
-            row.differed = row.differed.max(index);
+            row.differed = row.differed.max(Some(index));
             // A mismatch between a single voter and a learner does not show which one is wrong.
             if support(other.digest) >= majority.max(2) {
-                row.diverged = row.diverged.max(index);
+                row.diverged = row.diverged.max(Some(index));
             }
         }
         row
@@ -196,15 +233,18 @@ impl<D: Copy + Ord> Table<D> {
 
 impl<D> Table<D> {
     pub(super) fn rows(&self) -> &[Comparison<D>] {
-        &self.0
+        &self.rows
     }
 
     pub(super) fn verdict_of(&self, node: NodeId) -> Verdict {
-        self.0.iter().find(|row| row.node == node).map_or(Verdict::Unknown, |row| row.verdict().0)
+        self.rows
+            .iter()
+            .find(|row| row.node == node)
+            .map_or(Verdict::Unknown, Comparison::current_verdict)
     }
 
     pub(super) fn has_difference(&self) -> bool {
-        self.0.iter().any(|row| row.verdict().0.is_difference())
+        self.rows.iter().any(|row| row.current_verdict().is_difference())
     }
 }
 
