@@ -129,13 +129,15 @@ pub(crate) struct Attempt {
     pub(crate) ticket: u64,
 }
 
-/// The result of a forwarded request.
+/// The result of a request, whether local or forwarded.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) enum Resolution<R> {
+    /// Executed, with this reply.
     Done(R),
     /// Not executed, and never will be. It can be retried at the next leader.
     NotTaken,
+    /// It may have been executed, or may still be.
     Unknown,
     /// Not executed, for this reason, with the leader that was known.
     Refused(Refusal, Option<NodeId>),
@@ -151,6 +153,7 @@ impl<R> Resolution<R> {
         use raft_core::Refusal as Raft;
         match self {
             Self::Done(_) | Self::ReplyLost | Self::Refused(Refusal::TimedOut, _) => false,
+            // These rejections would only be repeated.
             Self::Refused(Refusal::Raft(refusal), _) => !matches!(
                 refusal,
                 Raft::BadMembers
@@ -161,6 +164,7 @@ impl<R> Resolution<R> {
                     | Raft::StateAheadOfLog { .. }
             ),
             Self::NotTaken | Self::ReadLocally | Self::Refused(..) => true,
+            // A write could be executed twice.
             Self::Unknown => is_read,
         }
     }
@@ -169,7 +173,9 @@ impl<R> Resolution<R> {
 /// The source of a request.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Origin {
+    /// A local client, which knows the request by this ID.
     Client(RequestId),
+    /// A node that has forwarded the request.
     Peer(NodeId, Attempt),
     /// The node itself, for the version agreement.
     Own,

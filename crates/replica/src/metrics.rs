@@ -55,11 +55,15 @@ impl MetricsPage {
         let help = "The size of the commands in those entries.";
         self.add("concord_log_bytes", "gauge", help, progress.log_bytes as f64);
 
-        let lags = progress.followers.iter().map(|it| (it.id.0, it.lag as f64));
+        let lags = progress.followers.iter().map(|follower| (follower.id.0, follower.lag as f64));
         let help =
             "Entries that a member lacks on its disk, as the leader knows; absent elsewhere.";
         self.add_all(("concord_member_behind_entries", "node"), "gauge", help, lags);
-        let contacts = progress.followers.iter().map(|it| (it.id.0, it.last_contact.as_secs_f64()));
+
+        let contacts = progress
+            .followers
+            .iter()
+            .map(|follower| (follower.id.0, follower.last_contact.as_secs_f64()));
         let help = "Time since the last response of a member to the leader; absent elsewhere.";
         self.add_all(("concord_member_last_contact_seconds", "node"), "gauge", help, contacts);
     }

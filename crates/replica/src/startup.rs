@@ -49,14 +49,18 @@ pub enum Released<R> {
 /// ```
 #[derive(Clone, Debug)]
 pub struct StartupQueue<R> {
+    /// Changes only in `advance`, and never after `Running`.
     phase: StartupPhase,
+    /// The requests that `phase` does not allow, oldest first.
     held: Vec<Held<R>>,
 }
 
 #[derive(Clone, Debug)]
 struct Held<R> {
     request: R,
+    /// The cluster version that the request needs.
     version: u32,
+    /// When it leaves the queue at the latest.
     deadline: Time,
 }
 
@@ -85,6 +89,7 @@ impl<R> StartupQueue<R> {
             self.phase = phase;
         }
 
+        // Before its deadline, a request is treated like a new one, and may be held again.
         let held = mem::take(&mut self.held);
         let release = |Held { request, version, deadline }| match self.phase {
             _ if now < deadline => self.push(request, version, deadline).map(Released::Submit),
