@@ -22,12 +22,20 @@ pub struct Config<M> {
     pub(crate) request_timeout: Duration,
     pub(crate) resend_interval: Option<Duration>,
     pub(crate) requests_max: usize,
-    pub(crate) snapshots: (u64, usize),
+    pub(crate) snapshot_interval: LogSize,
     pub(crate) waits_for_initial_members: bool,
     pub(crate) rejects_state_without_log: bool,
     pub(crate) tracks_health: bool,
     pub(crate) stays_learner: bool,
     pub(crate) raises_version_on_request: bool,
+}
+
+/// A threshold for a part of the log, which either of its two measures can reach.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct LogSize {
+    pub(crate) entries: u64,
+    /// The total [size](raft_core::Command::weight_bytes) of the commands.
+    pub(crate) bytes: usize,
 }
 
 impl<M> Config<M> {
@@ -40,7 +48,7 @@ impl<M> Config<M> {
             request_timeout: Duration::from_secs(4),
             resend_interval: None,
             requests_max: 65_536,
-            snapshots: (65_536, 16 << 20),
+            snapshot_interval: LogSize { entries: 65_536, bytes: 16 << 20 },
             waits_for_initial_members: false,
             rejects_state_without_log: false,
             tracks_health: false,
@@ -64,7 +72,7 @@ impl<M> Config<M> {
             request_timeout: self.request_timeout,
             resend_interval: self.resend_interval,
             requests_max: self.requests_max,
-            snapshots: self.snapshots,
+            snapshot_interval: self.snapshot_interval,
             waits_for_initial_members: self.waits_for_initial_members,
             rejects_state_without_log: self.rejects_state_without_log,
             tracks_health: self.tracks_health,
@@ -156,7 +164,7 @@ impl<M> Config<M> {
     /// caught up.
     #[must_use]
     pub const fn snapshots(mut self, entries: u64, bytes: usize) -> Self {
-        self.snapshots = (entries, bytes);
+        self.snapshot_interval = LogSize { entries, bytes };
         self
     }
 }

@@ -1,4 +1,7 @@
-//! Request forwarding: from a follower to the leader, and back.
+//! Request forwarding: from a follower to the leader, and back. Also the delivery of each result,
+//! and the *sweep*, which checks all open requests for timeouts and retries.
+//!
+//! A *parked* request is neither forwarded nor planned. The next sweep routes it again.
 //!
 //! | a request is | when | then |
 //! |---|---|---|
@@ -18,93 +21,103 @@
 //! A write goes to one leader at a time, and to the next only if it was certainly not executed. A
 //! read may be repeated, and with follower reads it is served here. `copies` handles duplicated
 //! messages. A [`Replica`] without forwarding rejects a request instead of parking it.
+//!
+//! # State
+//!
+//! Owns [`Routes`]. It also forwards, parks and removes requests in `open`, runs the `sweep`,
+//! empties the queue of `reads`, and tells the `agreement` when its request has failed.
 
 mod copies;
+mod timers;
 
-use alloc::vec::Vec;
+use core::fmt;
 use core::time::Duration;
-use core::{fmt, mem};
 
-use raft_core::Refusal as Raft;
-use transport::{Context, Input, NodeId, Time, Token, Warning};
+use raft_core::{Refusal as Raft, Term};
+use transport::{Context, Input, Limits, NodeId, Time, Token, Warning};
 
-use crate::message::{Attempt, MessageOf, Origin, Resolution, Wire};
+use crate::message::{MessageOf, Origin, Resolution, Wire};
 use crate::replica::{Open, ReplicaProcess, Stage};
+use crate::unhashed::Unhashed;
 use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Request};
 use copies::{Received, Sent};
+use timers::Stall;
+pub(crate) use timers::{Deadline, Resend, Sweep};
 
 /// The pause before a rejected request is sent again.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// How long to wait for a former leader's response.
 const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Routes {
-    /// The configured timeouts. `client_timeouts` overrides them for new requests from local
-    /// clients.
-    pub(crate) timeouts: Timeouts,
-    pub(crate) client_timeouts: Timeouts,
-    pub(crate) requests_max: usize,
+/// The settings and sequence numbers for forwarding. `W` is the message type.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Routes<W> {
+    /// The configured timeouts, for this node's own requests and those of its peers.
+    timeouts: Timeouts,
+    /// The timeouts for new requests of local clients: see [`Replica::set_timeouts`].
+    client_timeouts: Timeouts,
     /// Whether a follower serves reads from its own state.
-    pub(crate) reads_locally: bool,
-    pub(crate) tickets: u64,
-    /// The reads of the round in flight, and those queued for the next round.
-    pub(crate) readers: Vec<u64>,
-    pub(crate) next_readers: Vec<u64>,
-    /// When to check all open requests.
-    pub(crate) sweep_at: Option<Time>,
-    /// Whether the leader holds requests until `sweep_at`. Later requests are held with them.
-    pub(crate) has_held_requests: bool,
-    pub(crate) sent: Sent,
-    pub(crate) received: Received,
+    reads_locally: bool,
+    /// Numbers the requests that this node forwards.
+    sent: Sent,
+    /// Detects copies among the requests that it receives.
+    received: Received,
+    /// The limits of a link, if the environment encodes messages.
+    link_limits: Unhashed<Option<Limits<W>>>,
 }
 
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+/// The [`Config`](crate::Config) settings of the same names.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Timeouts {
     pub(crate) request_timeout: Duration,
     pub(crate) resend_interval: Option<Duration>,
 }
 
-/// The timer that repeats a forwarded request. It does not run during long steps.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) struct Resend {
-    interval: Duration,
-    /// When the latest copy was sent, and [`Replica::stalled`] at that time.
-    sent: Time,
-    stalled: Duration,
+/// The stage in which a request completed, as far as its response to a peer depends on it.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Served {
+    Read,
+    Write,
+    Otherwise,
 }
 
-impl Resend {
-    pub(crate) fn new(interval: Duration) -> Self {
-        Self { interval: interval.max(RETRY_DELAY), sent: Time::ZERO, stalled: Duration::ZERO }
+impl<W> Routes<W> {
+    pub(crate) fn new(timeouts: Timeouts, reads_locally: bool) -> Self {
+        Self {
+            timeouts,
+            client_timeouts: timeouts,
+            reads_locally,
+            sent: Sent::default(),
+            received: Received::default(),
+            link_limits: Unhashed::new(None),
+        }
     }
 
-    fn due(self, stalled: Duration) -> Time {
-        self.sent + self.interval + stalled.saturating_sub(self.stalled)
+    /// Records the start of the node in `term`. `incarnation` is a random number.
+    pub(crate) fn start(&mut self, incarnation: u64, term: Term) {
+        self.sent.start(incarnation);
+        self.received.start(term);
     }
-}
 
-impl Routes {
+    pub(crate) const fn set_client_timeouts(&mut self, timeouts: Timeouts) {
+        self.client_timeouts = timeouts;
+    }
+
+    pub(crate) fn set_link_limits(&mut self, limits: Limits<W>) {
+        *self.link_limits = Some(limits);
+    }
+
+    /// The timeouts for a new request.
     pub(crate) fn timeouts_of(&self, origin: Origin) -> Timeouts {
         match origin {
             Origin::Client(_) => self.client_timeouts,
             Origin::Own => self.timeouts,
-            // Respond before the forwarding node times out.
+            // Respond before the forwarding node times out, and must report an unknown outcome.
             Origin::Peer(..) => Timeouts {
                 request_timeout: self.timeouts.request_timeout / 8 * 7,
                 resend_interval: None,
             },
         }
-    }
-
-    /// The next ticket: this node's increasing ID for a request.
-    pub(crate) const fn next_ticket(&mut self) -> u64 {
-        self.tickets += 1;
-        self.tickets
-    }
-
-    pub(crate) fn sweep_by(&mut self, at: Option<Time>) {
-        self.sweep_at = at.map(|at| self.sweep_at.map_or(at, |old| old.min(at))).or(self.sweep_at);
     }
 }
 
@@ -125,40 +138,64 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     self.note_message(from, is_keepalive, cx.now());
                 }
             }
-            Message::Forward(Forward { attempt, ask }) => {
-                let members = self.raft.members();
-                let is_member =
-                    members.is_some_and(|all| all.is_voter(from) || all.learners().contains(&from));
-                if !is_member || !self.routes.received.is_first(from, &attempt) {
-                    return;
-                }
-
-                let is_due = self.leads() && self.raft.term().0 == attempt.term;
-                if is_due && self.open.len() < self.routes.requests_max {
-                    return self.admit(None, Origin::Peer(from, attempt), ask, cx);
-                }
-                let outcome = Resolution::NotTaken;
-                self.send(from, Message::Answer(Answer { attempt, outcome }), Token::NONE, cx);
-            }
-            Message::Answer(Answer { attempt, outcome }) => {
-                // A response to an earlier attempt does not settle the current one. But if the
-                // request is safe to repeat, the reply to any copy is valid.
-                let Attempt { term, incarnation, number, ticket } = attempt;
-                let open = self.open.get(&ticket);
-                let is_current = |open: &Open<_, _>| matches!(open.stage, Stage::Forwarded(t, n) if (t, n) == (term, number));
-                let is_late_reply = matches!(outcome, Resolution::Done(_))
-                    && open.is_some_and(|open| open.resend.is_some());
-                let counts = open.is_some_and(is_current) || is_late_reply;
-                if incarnation == self.routes.sent.incarnation && counts {
-                    if matches!(outcome, Resolution::ReadLocally) {
-                        return self.join_read_round(ticket, cx);
-                    }
-                    // No fsync is needed: the leader responds only with results that are durable on
-                    // a quorum.
-                    self.finish(ticket, outcome, Token::NONE, cx);
-                }
-            }
+            Message::Forward(forward) => self.on_forward(from, forward, cx),
+            Message::Answer(response) => self.on_response(response, cx),
         }
+    }
+
+    /// Admits or rejects a request that a peer has forwarded.
+    fn on_forward<P: ReplicaProcess<M>>(
+        &mut self,
+        from: NodeId,
+        Forward { attempt, ask }: Forward<M::Request>,
+        cx: &mut Context<'_, P>,
+    ) {
+        // A copy gets no response: the first one may be executed, so `NotTaken` could be untrue.
+        let members = self.raft.members();
+        let is_member =
+            members.is_some_and(|all| all.is_voter(from) || all.learners().contains(&from));
+        if !is_member || !self.routes.received.is_first(from, &attempt) {
+            return;
+        }
+
+        let leads_that_term = self.leads() && self.raft.term().0 == attempt.term;
+        if leads_that_term && !self.open.is_full() {
+            return self.admit(Origin::Peer(from, attempt), ask, cx);
+        }
+        let outcome = Resolution::NotTaken;
+        self.send(from, Message::Answer(Answer { attempt, outcome }), Token::NONE, cx);
+    }
+
+    /// Handles the leader's response to a request that this node has forwarded.
+    fn on_response<P: ReplicaProcess<M>>(
+        &mut self,
+        Answer { attempt, outcome }: Answer<M::Reply>,
+        cx: &mut Context<'_, P>,
+    ) {
+        // Before a restart, the same ticket belonged to another request.
+        if !self.routes.sent.is_of_this_incarnation(&attempt) {
+            return;
+        }
+        let ticket = attempt.ticket;
+        let Some(open) = self.open.get(ticket) else {
+            return;
+        };
+
+        // A response to an earlier attempt does not settle the current one: a stale rejection would
+        // trigger a retry, and the write could be executed twice. But if the request is safe to
+        // repeat, the reply to any copy is valid.
+        let is_current = matches!(open.stage(), Stage::Forwarded(current) if *current == attempt);
+        let is_late_reply = matches!(outcome, Resolution::Done(_)) && open.resend.is_some();
+        let counts = is_current || is_late_reply;
+        if !counts {
+            return;
+        }
+
+        if matches!(outcome, Resolution::ReadLocally) {
+            return self.join_read_round(ticket, cx);
+        }
+        // No fsync is needed: the leader responds only with results that are durable on a quorum.
+        self.finish(ticket, outcome, Token::NONE, cx);
     }
 
     /// Plans a parked request locally, or forwards it if a leader is known.
@@ -166,7 +203,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if !P::Message::IS_ROUTED || self.leads() {
             return self.plan(ticket, cx);
         }
-        let (Some(leader), Some(open)) = (self.raft.leader(), self.open.get(&ticket)) else {
+        let (Some(leader), Some(open)) = (self.raft.leader(), self.open.get(ticket)) else {
             return;
         };
         if self.routes.reads_locally
@@ -175,21 +212,20 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return self.join_read_round(ticket, cx);
         }
 
-        let (ask, term) = (open.ask.clone(), self.raft.term().0);
-        let attempt = self.routes.sent.attempt(leader, term, ticket);
-        let forward = Message::Forward(Forward { attempt, ask });
+        let attempt = self.routes.sent.attempt(leader, self.raft.term(), ticket);
+        let forward = Message::Forward(Forward { attempt, ask: open.ask.clone() });
         let stalled = self.stalled(cx);
         if let Err(refusal) = self.send_checked(leader, forward, Token::NONE, cx) {
-            self.finish(
-                ticket,
-                Resolution::Refused(Refusal::Raft(refusal), Some(leader)),
-                Token::NONE,
-                cx,
-            );
-        } else if let Some(open) = self.open.get_mut(&ticket) {
-            open.stage = Stage::Forwarded(term, attempt.number);
-            open.resend = open.resend.map(|resend| Resend { sent: cx.now(), stalled, ..resend });
-            self.routes.sweep_by(open.resend.map(|resend| resend.due(stalled)));
+            let resolution = Resolution::Refused(Refusal::Raft(refusal), Some(leader));
+            return self.finish(ticket, resolution, Token::NONE, cx);
+        }
+
+        if let Some(open) = self.open.get_mut(ticket) {
+            open.mark_forwarded(attempt);
+            if let Some(resend) = &mut open.resend {
+                resend.restart(cx.now(), stalled);
+                self.sweep.schedule_by(resend.due(stalled));
+            }
         }
     }
 
@@ -200,8 +236,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.routes.reads_locally {
             return;
         }
-        for ticket in mem::take(&mut self.routes.next_readers) {
-            self.unplan(ticket);
+        for ticket in self.reads.take_queued() {
+            self.open.park(ticket);
         }
     }
 
@@ -214,18 +250,22 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) -> Result<(), Raft> {
-        let Some(limits) = &self.link_limits.0 else {
+        let Some(limits) = &*self.routes.link_limits else {
             self.send(to, message, after, cx);
             return Ok(());
         };
         let Some(message) = W::send(message) else {
             return Ok(());
         };
+
         limits.verify(&message).map_err(Raft::Undecodable)?;
         let bytes_max = limits.bytes_max();
-        if let Some(bytes) = limits.measure(&message).filter(|&bytes| bytes > bytes_max) {
+        if let Some(bytes) = limits.measure(&message)
+            && bytes > bytes_max
+        {
             return Err(Raft::TooLarge { bytes, bytes_max });
         }
+
         self.send(to, message.receive(), after, cx);
         Ok(())
     }
@@ -236,7 +276,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         &self,
         to: NodeId,
         response: Answer<M::Reply>,
-        was_read: bool,
+        served: Served,
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
@@ -245,6 +285,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         };
 
+        // The peer can repeat a read on its own state. Any other reply is lost.
+        let was_read = served == Served::Read;
         if !was_read {
             let cause: &dyn fmt::Display = match &refusal {
                 Raft::Undecodable(cause) => cause,
@@ -268,24 +310,30 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        let was_write = self.open.get(&ticket).is_some_and(|it| matches!(it.stage, Stage::Write));
-        let Some((open, was_read)) = self.unplan(ticket) else {
+        let Some(open) = self.open.get(ticket) else {
             return;
         };
+        let served = match open.stage() {
+            Stage::Read => Served::Read,
+            Stage::Write => Served::Write,
+            _ => Served::Otherwise,
+        };
 
+        // Only the node that has the client retries. A peer's request is returned to that peer.
         let may_repeat = P::Message::IS_ROUTED && resolution.may_repeat(M::is_read(&open.ask));
         if may_repeat && !matches!(open.origin, Origin::Peer(..)) {
-            return self.routes.sweep_by(Some(cx.now() + RETRY_DELAY));
+            self.open.park(ticket);
+            return self.sweep.schedule_by(cx.now() + RETRY_DELAY);
         }
 
-        let Some(Open { origin, ask, .. }) = self.open.remove(&ticket) else {
+        let Some(Open { origin, ask, .. }) = self.open.remove(ticket) else {
             return;
         };
         let event = match (origin, resolution) {
             (Origin::Peer(node, attempt), resolution) => {
                 // Only a write can start a lease. For other replies, the machine's timestamp may be
                 // stale.
-                if was_write && matches!(resolution, Resolution::Done(_)) {
+                if served == Served::Write && matches!(resolution, Resolution::Done(_)) {
                     self.note_reply(node, cx.now());
                 }
                 let outcome = match resolution {
@@ -295,10 +343,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     Resolution::Refused(..) if may_repeat => Resolution::NotTaken,
                     resolution => resolution,
                 };
-                return self.respond(node, Answer { attempt, outcome }, was_read, after, cx);
+                return self.respond(node, Answer { attempt, outcome }, served, after, cx);
             }
             (Origin::Own, Resolution::Done(_)) => return,
-            (Origin::Own, _) => return self.agreement.forget(),
+            (Origin::Own, _) => return self.agreement.retry(),
             (Origin::Client(id), Resolution::Done(reply)) => Event::Done { id, reply },
             (Origin::Client(id), Resolution::NotTaken | Resolution::ReadLocally) => {
                 Event::Lost { id }
@@ -316,62 +364,86 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Checks every open request: after a leader change, at a timeout, and soon after one was
     /// rejected or held.
     pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let (now, term) = (cx.now(), self.raft.term().0);
-        (self.routes.sweep_at, self.routes.has_held_requests) = (None, false);
-        let (stalled, allowance) = (self.stalled(cx), cx.step_limit().saturating_mul(2));
-        let due = |open: &Open<_, _>| {
-            open.due.map(|due| due + stalled.saturating_sub(open.stalled).min(allowance))
-        };
-        let resend_due = |open: &Open<_, _>| {
-            let resend = open.resend.filter(|_| matches!(open.stage, Stage::Forwarded(..)));
-            resend.map(|resend| resend.due(stalled))
-        };
+        self.sweep.begin();
+        let term = self.raft.term();
+        let extension_max = cx.step_limit().saturating_mul(2);
+        let stall = Stall { total: self.stalled(cx), extension_max };
 
-        for ticket in self.open.keys().copied().collect::<Vec<_>>() {
-            let (leads, leader) = (self.leads(), self.raft.leader());
-            let Some(open) = self.open.get_mut(&ticket) else {
-                continue;
-            };
-            let (is_read, is_late) =
-                (M::is_read(&open.ask), due(open).is_some_and(|due| due <= now));
-            let is_overdue = resend_due(open).is_some_and(|due| due <= now);
-            if is_overdue || is_read && matches!(open.stage, Stage::Forwarded(at, _) if at < term) {
-                open.stage = Stage::Parked;
-            }
-
-            let resolution = match open.stage {
-                Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
-                    Resolution::Unknown
-                }
-                _ if is_late => {
-                    let cause = self.raft.why_leaderless();
-                    Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
-                }
-                // The peer resends its request to the new leader itself. If this node also
-                // forwarded it, every leader change would double the number of copies.
-                Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
-                    Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
-                }
-                Stage::Parked => {
-                    self.route(ticket, cx);
-                    continue;
-                }
-                // Only the leader sees state changes immediately.
-                Stage::Wait if !leads => {
-                    Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None)
-                }
-                Stage::Forwarded(at, _) if at < term => {
-                    (open.due, open.stalled) =
-                        (due(open).min(Some(now + FORMER_LEADER_TIMEOUT)), Duration::MAX);
-                    continue;
-                }
-                _ => continue,
-            };
-            self.finish(ticket, resolution, Token::NONE, cx);
+        for ticket in self.open.tickets() {
+            self.sweep_request(ticket, term, stall, cx);
         }
 
-        let next =
-            self.open.values().flat_map(|open| [due(open), resend_due(open)]).flatten().min();
-        self.routes.sweep_by(next.map(|due| due.max(now + RETRY_DELAY)));
+        // A sweep visits every request, so timers that expire close together share one.
+        let timers =
+            self.open.iter().flat_map(|open| [timeout_due(open, stall), resend_due(open, stall)]);
+        if let Some(next) = timers.flatten().min() {
+            self.sweep.schedule_by(next.max(cx.now() + RETRY_DELAY));
+        }
+    }
+
+    /// Checks one request, in a sweep that began in `term`.
+    fn sweep_request<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        term: Term,
+        stall: Stall,
+        cx: &mut Context<'_, P>,
+    ) {
+        let now = cx.now();
+        let leads = self.leads();
+        let leader = self.raft.leader();
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        let is_read = M::is_read(&open.ask);
+        let is_late = timeout_due(open, stall).is_some_and(|due| due <= now);
+
+        // A request that is safe to repeat does not wait for a response that may never come.
+        let is_at_former_leader =
+            matches!(open.stage(), Stage::Forwarded(attempt) if attempt.term < term.0);
+        let is_resend_due = resend_due(open, stall).is_some_and(|due| due <= now);
+        if is_resend_due || is_read && is_at_former_leader {
+            open.abandon_attempt();
+        }
+
+        let resolution = match open.stage() {
+            // The write may be in a log and still commit, so a rejection could be untrue.
+            Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
+                Resolution::Unknown
+            }
+            _ if is_late => {
+                let cause = self.raft.why_leaderless();
+                Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
+            }
+            // The peer resends its request to the new leader itself. If this node also forwarded
+            // it, every leader change would double the number of copies.
+            Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
+                Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
+            }
+            Stage::Parked => return self.route(ticket, cx),
+            // Only the leader sees state changes immediately.
+            Stage::Wait if !leads => Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None),
+            // The former leader may still report the outcome of this write, but is probably down.
+            Stage::Forwarded(..) if is_at_former_leader => {
+                let shortened = |due: Time| Deadline::Fixed(due.min(now + FORMER_LEADER_TIMEOUT));
+                open.deadline = timeout_due(open, stall).map(shortened);
+                return;
+            }
+            _ => return,
+        };
+        self.finish(ticket, resolution, Token::NONE, cx);
+    }
+}
+
+/// When a request times out.
+fn timeout_due<Q, R>(open: &Open<Q, R>, stall: Stall) -> Option<Time> {
+    open.deadline.map(|deadline| deadline.due(stall))
+}
+
+/// When a forwarded request is sent again.
+fn resend_due<Q, R>(open: &Open<Q, R>, stall: Stall) -> Option<Time> {
+    match (open.stage(), open.resend) {
+        (Stage::Forwarded(..), Some(resend)) => Some(resend.due(stall.total)),
+        _ => None,
     }
 }

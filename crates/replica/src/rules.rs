@@ -13,6 +13,10 @@
 //! Builds without versions ignore the reports of step 1, and their snapshots drop them, so only the
 //! entry of step 2 counts. A report from an earlier term may come from a node that has since been
 //! downgraded.
+//!
+//! # State
+//!
+//! Owns [`Agreement`], and changes nothing else. Its steps are ordinary requests.
 
 use alloc::vec::Vec;
 
@@ -50,16 +54,24 @@ pub enum Rule {
 /// The versions that other nodes have reported, and this node's own progress.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Agreement {
-    /// The version that each node has reported, and the term of that entry.
-    known: SortedMap<NodeId, (Term, u32)>,
-    /// The term in which this node reported its version.
+    /// The latest report of each node.
+    known: SortedMap<NodeId, VersionInTerm>,
+    /// The last term in which this node submitted its report, unless a request has failed since.
     reported_term: Option<Term>,
-    /// The term in which it proposed the next version, and that version.
-    proposed_version: Option<(Term, u32)>,
+    /// The last version that it proposed as the leader, unless a request has failed since.
+    proposed: Option<VersionInTerm>,
     /// Whether a new version requires an operator's request.
     is_on_request: bool,
-    /// The term in which an operator requested a version from this leader, and that version.
-    requested: Option<(Term, u32)>,
+    /// The newest version that an operator has requested from this leader.
+    requested: Option<VersionInTerm>,
+}
+
+/// A version that was reported, proposed or requested in a term, and counts only there. Ordered by
+/// term first.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+struct VersionInTerm {
+    term: Term,
+    version: u32,
 }
 
 impl Agreement {
@@ -69,16 +81,18 @@ impl Agreement {
 
     /// Allows all versions up to `version` to be activated in `term`.
     pub(crate) fn allow(&mut self, term: Term, version: u32) {
-        self.requested = self.requested.max(Some((term, version)));
+        self.requested = self.requested.max(Some(VersionInTerm { term, version }));
     }
 
+    /// Resets the progress after one of the node's own requests has failed, so that it is repeated.
+    pub(crate) const fn retry(&mut self) {
+        self.reported_term = None;
+        self.proposed = None;
+    }
+
+    /// Whether `version` was [allowed](Self::allow) in the current `term`.
     pub(crate) fn is_requested(&self, term: Term, version: u32) -> bool {
-        self.requested >= Some((term, version))
-    }
-
-    /// Resets the progress after one of the node's own requests has failed, so that it is retried.
-    pub(crate) fn forget(&mut self) {
-        (self.reported_term, self.proposed_version) = (None, None);
+        self.requested >= Some(VersionInTerm { term, version })
     }
 }
 
@@ -88,10 +102,13 @@ impl<M: Machine, W> Replica<M, W> {
         self.machine().rules() < self.machine().known_rules()
     }
 
+    /// Records the reports (step 1) in a committed batch.
     pub(crate) fn record_version_reports(&mut self, batch: &Batch<M::Command>) {
         for rule in batch.entries().iter().filter_map(M::said) {
             if let Rule::Known { node, rules } = rule {
-                self.agreement.known.insert(node, (batch.term(), rules));
+                self.agreement
+                    .known
+                    .insert(node, VersionInTerm { term: batch.term(), version: rules });
             }
         }
     }
@@ -106,22 +123,26 @@ impl<M: Machine, W> Replica<M, W> {
         if !P::Message::IS_ROUTED || self.raft.leader().is_none() {
             return;
         }
-        let (term, next) = (self.raft.term(), self.machine().rules() + 1);
+
+        let term = self.raft.term();
+        let next = self.machine().rules() + 1;
+        let proposal = VersionInTerm { term, version: next };
         let rule = if self.agreement.reported_term != Some(term) {
             self.agreement.reported_term = Some(term);
             Rule::Known { node: self.raft.config().id(), rules: self.machine().known_rules() }
-        } else if self.agreement.proposed_version != Some((term, next))
+        } else if self.agreement.proposed != Some(proposal)
             && self.leads()
             && self.may_raise_version(next)
             && self.holding_back(next).is_empty()
         {
-            self.agreement.proposed_version = Some((term, next));
+            self.agreement.proposed = Some(proposal);
             Rule::Begins { rules: next, random: cx.choose(u64::MAX) }
         } else {
             return;
         };
+
         if let Some(ask) = M::rule(rule) {
-            self.admit(None, Origin::Own, ask, cx);
+            self.admit(Origin::Own, ask, cx);
         }
     }
 
@@ -137,14 +158,16 @@ impl<M: Machine, W> Replica<M, W> {
     pub fn holding_back(&self, rules: u32) -> Vec<NodeId> {
         let mut ids = self.raft.members().map_or(Vec::new(), Members::ids);
         ids.retain(|id| {
-            let known = self.agreement.known.get(id);
-            known.is_none_or(|&(term, known)| term != self.raft.term() || known < rules)
+            // A node that reported in an earlier term may have been downgraded since.
+            let report = self.agreement.known.get(id);
+            report.is_none_or(|report| report.term != self.raft.term() || report.version < rules)
         });
         ids
     }
 
     /// The versions that the environment must persist and enforce.
     pub(crate) fn stated_rules(&self) -> ClusterVersions {
+        // Before its report, this node has advertised no version beyond the initial one.
         let stated =
             if self.agreement.reported_term.is_some() { self.machine().known_rules() } else { 0 };
         ClusterVersions { stated, begun: self.machine().rules() }

@@ -2,10 +2,31 @@
 //! states.
 
 use core::hash::{Hash, Hasher};
+use core::ops::{Deref, DerefMut};
 
 /// A value that is equal to every other one of its type.
-#[derive(Clone, Debug)]
-pub(crate) struct Unhashed<T>(pub(crate) T);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Unhashed<T>(T);
+
+impl<T> Unhashed<T> {
+    pub(crate) const fn new(value: T) -> Self {
+        Self(value)
+    }
+}
+
+impl<T> Deref for Unhashed<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Unhashed<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
 
 impl<T> PartialEq for Unhashed<T> {
     fn eq(&self, _: &Self) -> bool {

@@ -1,4 +1,4 @@
-//! Applying committed entries, snapshots and reads, in steps of bounded length.
+//! Applying committed entries in steps of bounded length, in order with snapshots and reads.
 //!
 //! The environment's step limit applies to one command or one read, not to a whole batch. Once a
 //! step has run too long ([`Context::should_yield`]), the remaining events are queued in a backlog,
@@ -11,16 +11,108 @@
 //! - A command's request completes in the step that applies it.
 //! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a
 //!   snapshot. A snapshot is taken at that index, however long the backlog is.
+//!
+//! # State
+//!
+//! Owns [`Applier`]. It also applies commands to the `machine`, and reports them to `open`,
+//! `snapshots`, `storage` and the `sweep`.
 
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::parts::Entries;
-use raft_core::{Batch, Event, Index, Outcome, Position, Refusal, Request};
-use transport::{Context, Time, Token};
+use raft_core::{Batch, Event, Index, Outcome, Position, Refusal, Request, Term};
+use transport::{Context, Process, Token};
 
-use super::{LogGuard, ROUND, Replica, ReplicaProcess};
+use super::{LogGuard, Replica, ReplicaProcess};
 use crate::Machine;
-use crate::message::{Resolution, Wire};
+use crate::message::Wire;
+use crate::unhashed::Unhashed;
+
+/// The machine's progress through the log. `C` is its command, and `R` its reply.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Applier<C, R> {
+    /// The last entry that the machine's state contains. Raft's applied index is ahead of it while
+    /// entries are in the backlog.
+    reached: Index,
+    /// The term of the last entry applied since startup, if any. A snapshot does not change it.
+    last_term: Option<Term>,
+    /// The events that were deferred to a later step, oldest first.
+    backlog: VecDeque<Deferred<C>>,
+    /// The commands that were just applied, in index order, until their requests have completed.
+    /// Empty between steps.
+    results: Vec<Applied<R>>,
+    /// The last log index at startup. The environment is told that entries up to it are replayed.
+    recovered_to: Unhashed<Index>,
+}
+
+/// An event in the backlog.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Deferred<C> {
+    event: Event<C>,
+    /// The record that must be durable before a result of the event is released.
+    after: Token,
+}
+
+/// A command that was just applied.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Applied<R> {
+    index: Index,
+    /// What [`Machine::apply`] returned, until the command's request takes it.
+    reply: Option<R>,
+}
+
+/// What an applied command means for its request.
+pub(super) enum CommandResult<R> {
+    Reply(R),
+    /// The command changed nothing, and the request waits for another state.
+    Blocked,
+}
+
+impl<C, R> Applier<C, R> {
+    /// Starts with a state up to the entry `reached`, and a log up to `recovered_to`.
+    pub(super) const fn new(reached: Index, recovered_to: Index) -> Self {
+        Self {
+            reached,
+            last_term: None,
+            backlog: VecDeque::new(),
+            results: Vec::new(),
+            recovered_to: Unhashed::new(recovered_to),
+        }
+    }
+
+    /// Records that a snapshot up to the entry `index` has replaced the state.
+    pub(super) const fn note_snapshot(&mut self, index: Index) {
+        self.reached = index;
+    }
+
+    /// Defers the rest of an interrupted event. It precedes the backlog, whose commands and reads
+    /// would otherwise overtake it.
+    pub(super) fn resume_first(&mut self, event: Event<C>, after: Token) {
+        self.backlog.push_front(Deferred { event, after });
+    }
+
+    /// Takes the result of the command at `index`, or returns `None` if it was not just applied.
+    pub(super) fn take_result(&mut self, index: Index) -> Option<CommandResult<R>> {
+        let at = self.results.binary_search_by_key(&index, |applied| applied.index).ok()?;
+        Some(self.results[at].reply.take().map_or(CommandResult::Blocked, CommandResult::Reply))
+    }
+
+    /// The last entry that the machine's state contains.
+    pub(super) const fn reached(&self) -> Index {
+        self.reached
+    }
+
+    /// The last log index at startup.
+    pub(super) fn recovered_to(&self) -> Index {
+        *self.recovered_to
+    }
+
+    /// Whether the last entry applied since startup has this term.
+    pub(super) fn has_reached_term(&self, term: Term) -> bool {
+        self.last_term == Some(term)
+    }
+}
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Handles a Raft event now, or appends it to the backlog.
@@ -33,24 +125,26 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         // Entries count towards the next snapshot when they are applied.
         if !matches!(event, Event::Committed(_)) {
-            self.snapshots.on_event(&event, after);
+            self.snapshots.schedule.on_event(&event, after);
         }
         if matches!(event, Event::Restore { is_first: true, .. }) {
             self.skip_waiting_entries();
         }
 
         let waits = match event {
+            // These do not involve the machine's state.
             Event::Leader { .. } | Event::Snapshotted { .. } => false,
             // Handle the rejection now. If deferred, it would abandon a later snapshot.
             Event::Refused { request: Request::Snapshot { .. }, .. } => false,
-            _ if !self.backlog.is_empty() => true,
+            _ if !self.applier.backlog.is_empty() => true,
+            // These call the machine, which may take long.
             Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
                 self.log_guard == LogGuard::AwaitsRecord || cx.should_yield()
             }
             _ => false,
         };
         if waits {
-            self.backlog.push_back((event, after));
+            self.applier.backlog.push_back(Deferred { event, after });
         } else {
             self.on_raft_event(event, after, cx);
         }
@@ -61,11 +155,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// unknown.
     #[cold]
     pub(super) fn skip_waiting_entries(&mut self) {
-        self.backlog.retain(|(event, _)| !matches!(event, Event::Committed(_)));
+        self.applier.backlog.retain(|deferred| !matches!(deferred.event, Event::Committed(_)));
 
         // A queued read would miss the dropped entries.
-        let (leader, refusal) = (self.raft.leader(), Refusal::Overloaded);
-        for (event, _) in &mut self.backlog {
+        let leader = self.raft.leader();
+        let refusal = Refusal::Overloaded;
+        for Deferred { event, .. } in &mut self.applier.backlog {
             if let Event::Readable { id, .. } = *event {
                 *event = Event::Refused { request: Request::Read { id }, leader, refusal };
             }
@@ -75,7 +170,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Whether events of the backlog can be handled now.
     #[inline]
     pub(super) fn has_backlog(&self) -> bool {
-        !self.backlog.is_empty() && self.log_guard != LogGuard::AwaitsRecord
+        !self.applier.backlog.is_empty() && self.log_guard != LogGuard::AwaitsRecord
     }
 
     /// Handles at least one event of the backlog, and continues until the step should yield.
@@ -84,13 +179,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         // Raft may delay delivering a peer's snapshot until an fsync completes. By then it has
         // discarded the memberships of the queued entries, so their member removals could not be
         // applied.
-        if let Some((Event::Committed(batch), _)) = self.backlog.front()
+        if let Some(Deferred { event: Event::Committed(batch), .. }) = self.applier.backlog.front()
             && batch.first() <= self.raft.log().base().index
         {
             self.skip_waiting_entries();
         }
 
-        while let Some((event, after)) = self.backlog.pop_front() {
+        while let Some(Deferred { event, after }) = self.applier.backlog.pop_front() {
             self.on_raft_event(event, after, cx);
             if cx.should_yield() {
                 break;
@@ -103,75 +198,63 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// round.
     #[inline]
     pub(super) fn end_applying<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        if let Some(&(applied, _)) = self.results.last()
-            && !self.backlog.is_empty()
+        if let Some(last) = self.applier.results.last()
+            && !self.applier.backlog.is_empty()
         {
-            self.complete_from_backlog(applied, cx);
+            self.complete_from_backlog(last.index, cx);
         }
-        self.results.clear();
+        self.applier.results.clear();
         self.start_read_round(cx);
     }
 
+    /// Handles the deferred outcomes of the commands up to the entry `applied`, out of turn: their
+    /// replies are not kept beyond this step.
     #[cold]
     fn complete_from_backlog<P: ReplicaProcess<M>>(
         &mut self,
         applied: Index,
         cx: &mut Context<'_, P>,
     ) {
-        let mut backlog = mem::take(&mut self.backlog);
-        backlog.retain(|(event, after)| match *event {
+        let mut backlog = mem::take(&mut self.applier.backlog);
+        backlog.retain(|Deferred { event, after }| match *event {
             Event::Proposed { id, outcome: Outcome::Committed { index, .. } }
                 if index <= applied =>
             {
-                self.on_executed(id.0, index, *after, cx);
+                self.on_executed(id, Some(index), *after, cx);
                 false
             }
             _ => true,
         });
-        self.backlog = backlog;
+        self.applier.backlog = backlog;
     }
 
+    /// Applies a batch until the step should yield, and defers the rest.
     pub(super) fn apply<P: ReplicaProcess<M>>(
         &mut self,
         batch: Batch<M::Command>,
         cx: &Context<'_, P>,
     ) {
-        if self.has_pending_version() {
-            self.record_version_reports(&batch);
-        }
         debug_assert!(
             batch.last() <= self.raft.commit_index(),
             "only committed entries are applied"
         );
-        self.applied_term = batch.term();
+        if self.has_pending_version() {
+            self.record_version_reports(&batch);
+        }
+        self.applier.last_term = Some(batch.term());
+
+        // An entry without a command is a new leader's first, or changes the membership.
         if batch.entries().is_empty() {
-            // Release the requests that were held until the new leader's first entry was applied.
-            self.routes.sweep_by(Some(Time::ZERO));
+            // Release the requests that were held until that first entry was applied.
+            self.sweep.schedule_now();
             self.retire_removed(batch.first());
         }
 
-        let mut index = batch.first();
-        for command in batch.entries() {
-            cx.applying(Some(index.0), index <= self.recovered_to.0);
-            if self.planned == 0 && self.waiting.tickets.is_empty() {
-                // No request is waiting for a reply, as is usual on followers.
-                self.machine.replay(index, command);
-            } else {
-                let reply = self.machine.apply(index, command);
-                self.has_changed |= reply.is_some();
-                self.results.push((index, reply));
-            }
-            if index == batch.last() || cx.should_yield() {
-                break;
-            }
-            index = index.next();
-        }
-        cx.applying(None, false);
-
+        let index = self.apply_commands(&batch, cx);
         self.machine.reached(index);
-        self.reached = index;
+        self.applier.reached = index;
         if let Some(storage) = &mut self.storage {
-            storage.applied = Position { term: batch.term(), index };
+            storage.note_applied(Position { term: batch.term(), index });
         }
 
         if index == batch.last() {
@@ -181,75 +264,49 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.note_applied(applied, cx);
         }
         if let Some(rest) = batch.slice(index.next(), batch.last()) {
-            let rest = Event::Committed(rest);
-            self.backlog.push_front((rest, Token::NONE));
+            self.applier.resume_first(Event::Committed(rest), Token::NONE);
         }
     }
 
+    /// Applies at least the first entry of a batch, and returns the index of the last one applied.
+    #[inline]
+    fn apply_commands<P: Process>(
+        &mut self,
+        batch: &Batch<M::Command>,
+        cx: &Context<'_, P>,
+    ) -> Index {
+        let mut index = batch.first();
+        for command in batch.entries() {
+            let is_recovered = index <= self.applier.recovered_to();
+            cx.applying(Some(index.0), is_recovered);
+
+            if self.open.needs_replies() {
+                let reply = self.machine.apply(index, command);
+                if reply.is_some() {
+                    self.open.note_state_change();
+                }
+                self.applier.results.push(Applied { index, reply });
+            } else {
+                // This is usual on followers.
+                self.machine.replay(index, command);
+            }
+
+            if index == batch.last() || cx.should_yield() {
+                break;
+            }
+            index = index.next();
+        }
+        cx.applying(None, false);
+        index
+    }
+
+    /// Reports applied entries to the log's clock and the snapshot schedule.
     fn note_applied<P: ReplicaProcess<M>>(
         &mut self,
         batch: Batch<M::Command>,
         cx: &Context<'_, P>,
     ) {
         self.follow_clock(&batch, cx);
-        self.snapshots.on_event(&Event::Committed(batch), Token::NONE);
-    }
-
-    /// Serves the reads of a confirmed round.
-    pub(super) fn read_round<P: ReplicaProcess<M>>(
-        &mut self,
-        index: Index,
-        after: Token,
-        cx: &mut Context<'_, P>,
-    ) {
-        let mut readers = mem::take(&mut self.routes.readers);
-        let mut served = 0;
-        for &ticket in &readers {
-            self.read(ticket, after, cx);
-            served += 1;
-            if cx.should_yield() {
-                break;
-            }
-        }
-
-        readers.drain(..served);
-        if !readers.is_empty() {
-            self.backlog.push_front((Event::Readable { id: ROUND, index }, after));
-        }
-        self.routes.readers = readers;
-    }
-
-    pub(super) fn read<P: ReplicaProcess<M>>(
-        &mut self,
-        ticket: u64,
-        after: Token,
-        cx: &mut Context<'_, P>,
-    ) {
-        if let Some(open) = self.open.get(&ticket) {
-            let reply = self.machine.read(&open.ask);
-            self.finish(ticket, Resolution::Done(reply), after, cx);
-        }
-    }
-
-    /// Loads commands of a snapshot.
-    pub(super) fn load(
-        &mut self,
-        index: Index,
-        part: &Entries<M::Command>,
-        is_first: bool,
-        is_last: bool,
-    ) {
-        if is_first {
-            self.machine.clear();
-            self.snapshot_len = 0;
-        }
-        for command in part.batches().flat_map(Batch::entries) {
-            self.snapshot_len += 1;
-            self.machine.load(index, command);
-        }
-        if is_last {
-            self.machine.loaded(index);
-            self.reached = index;
-        }
+        self.snapshots.schedule.on_event(&Event::Committed(batch), Token::NONE);
     }
 }

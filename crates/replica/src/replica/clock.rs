@@ -12,72 +12,63 @@
 //!
 //! A new leader stamps nothing before it has applied all earlier entries. `pause` stops the clock
 //! while requests wait behind long steps.
+//!
+//! # State
+//!
+//! Owns [`LogClock`], and changes nothing else. Only `pause` also sets that clock.
 
 use raft_core::Batch;
-use transport::{Context, Input, Process, RequestId, Time};
+use transport::{Context, Process, Time};
 
-use super::{ALARM, ALARM_INTERVAL, Replica, ReplicaProcess};
-use crate::message::Wire;
+use super::Replica;
 use crate::{Machine, Rule};
 
+/// The clock that gives the log time.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct LogClock {
+    /// The last setting. `None` until the machine [uses log time](Machine::time).
+    anchor: Option<Anchor>,
+}
+
+/// A log time, and the moment at which the clock showed it. From there, both advance together.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Anchor {
+    pub(super) log_time: Time,
+    /// The monotonic time of that moment.
+    pub(super) set_at: Time,
+}
+
+impl LogClock {
+    /// Makes the clock continue from `log_time`. `now` is the monotonic time.
+    pub(super) const fn set(&mut self, log_time: Time, now: Time) {
+        self.anchor = Some(Anchor { log_time, set_at: now });
+    }
+
+    pub(super) const fn anchor(&self) -> Option<Anchor> {
+        self.anchor
+    }
+
+    /// Whether the machine uses log time.
+    pub(super) const fn is_in_use(&self) -> bool {
+        self.anchor.is_some()
+    }
+
+    /// The log time at the monotonic time `now`.
+    fn read(&self, now: Time) -> Option<Time> {
+        self.anchor.map(|anchor| anchor.log_time + now.since(anchor.set_at))
+    }
+}
+
 impl<M: Machine, W> Replica<M, W> {
-    /// The time at which the machine's next timer or clock correction is due.
-    pub(super) fn next_alarm<P: Process>(&self, cx: &Context<'_, P>) -> Option<Time> {
-        if !self.leads() || self.is_behind() {
-            return None;
-        }
-
-        // A timer or correction stays due until its command is applied, which may take long.
-        if self.open_alarms > 0 {
-            return None;
-        }
-
-        let now = self.time(cx);
-        let due = match self.correction(now, cx) {
-            Some(_) => now,
-            None if self.awaits_wall_clock(now, cx) => return None,
-            None => self.machine.due()?,
-        };
-        Some(self.alarm_from.max(cx.now() + due.since(now)))
-    }
-
-    pub(super) fn fire_alarm<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>)
-    where
-        W: Wire<M>,
-    {
-        if self.alarm_at.is_none_or(|due| due > cx.now()) {
-            return;
-        }
-        self.alarm_from = cx.now() + ALARM_INTERVAL;
-
-        // The log time may have paused since the alarm was set.
-        let now = self.time(cx);
-        let is_due = || self.clock.is_none() || self.machine.due().is_some_and(|due| due <= now);
-        let alarm = || if is_due() { self.machine.alarm(now) } else { None };
-        if let Some(command) = self.correction(now, cx).or_else(alarm) {
-            self.note_stamp(now, cx);
-            let propose = raft_core::Request::Propose { id: ALARM, command };
-            self.open_alarms += 1;
-            self.step_raft(Input::Request(propose), cx);
-        }
-    }
-
-    /// Records that a Raft request has completed.
-    pub(super) fn note_ended(&mut self, id: RequestId) {
-        if id == ALARM {
-            self.open_alarms -= 1;
-        }
-    }
-
-    /// The timestamp for new commands.
+    /// The timestamp for new commands: the log time, or the wall clock for a machine without it.
     pub(crate) fn time<P: Process>(&self, cx: &Context<'_, P>) -> Time {
-        self.clock.map_or(cx.wall(), |(time, at)| time + cx.now().since(at))
+        self.clock.read(cx.now()).unwrap_or(cx.wall())
     }
 
     /// Restarts the clock from the machine's time.
     pub(super) fn reset_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
         if let Some(time) = self.machine.time() {
-            self.clock = Some((time, cx.now()));
+            self.clock.set(time, cx.now());
         }
     }
 
@@ -90,17 +81,20 @@ impl<M: Machine, W> Replica<M, W> {
         let Some(time) = self.machine.time() else {
             return;
         };
+
+        // A blank entry has no commands, so it passes the second test too.
         let is_own = self.leads() && batch.term() == self.raft.term();
         let is_version_report = |command| matches!(M::said(command), Some(Rule::Known { .. }));
         let continues = is_own || batch.entries().iter().all(is_version_report);
-        let own = self.clock.filter(|_| continues).map(|_| self.time(cx));
-        self.clock = Some((own.map_or(time, |own| own.max(time)), cx.now()));
+
+        let own = if continues { self.clock.read(cx.now()) } else { None };
+        self.clock.set(own.map_or(time, |own| own.max(time)), cx.now());
     }
 
     /// Whether a new leader's cluster version and log time may be stale, because it has not yet
-    /// applied an entry of its own term.
+    /// applied an entry of its own term. Valid only on the leader.
     pub(super) fn is_behind(&self) -> bool {
-        self.applied_term != self.raft.term()
+        !self.applier.has_reached_term(self.raft.term())
             && (self.machine.known_rules() > 0 || self.machine.time().is_some())
     }
 }

@@ -13,6 +13,10 @@
 //! # Invariant
 //!
 //! No checkpoint deletes the only marker of a diverged node, wherever a crash truncates the log.
+//!
+//! # State
+//!
+//! Owns [`Marker`], and changes nothing else.
 
 use raft_core::{Batch, Index, Position, Raft, Record, Term};
 use transport::{Context, Process, Stored, Token};
@@ -45,16 +49,19 @@ impl MarkerRecord {
     }
 }
 
+/// This node's verdict, and its record in the log.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Marker {
+    /// The index of the comparison that found this node diverged, until it agrees again.
     diverged_at: Option<Index>,
     /// The token of the newest marker, if that records a divergence.
     token: Option<Token>,
     /// Whether a record must be written at the end of the step.
-    pub(super) is_due: bool,
+    is_due: bool,
 }
 
 impl Marker {
+    /// The node has not diverged, and its log does not say otherwise.
     pub(super) const NONE: Self = Self { diverged_at: None, token: None, is_due: false };
 
     /// Processes the next record of the recovered log.
@@ -88,6 +95,7 @@ impl Marker {
         keep_from.min(token)
     }
 
+    /// Appends a record with the current verdict.
     #[cold]
     pub(super) fn write<C, P: Process<Record = Record<C>>>(&mut self, cx: &mut Context<'_, P>)
     where
@@ -96,6 +104,10 @@ impl Marker {
         let token = cx.persist(MarkerRecord { diverged_at: self.diverged_at }.encode());
         self.token = self.diverged_at.map(|_| token);
         self.is_due = false;
+    }
+
+    pub(super) const fn is_due(&self) -> bool {
+        self.is_due
     }
 }
 

@@ -14,9 +14,12 @@
 //! - **While it rewrites its log, a leader makes offers only for a client that wants to write.** It could
 //!   not store the next term, and would lose its own reads and backups. If writes arrive through
 //!   other nodes and commit without it, Raft makes it step down.
+//!
+//! # State
+//!
+//! Owns [`FullDisk`], and changes nothing else. `handover` executes each offer.
 
 use alloc::vec::Vec;
-use core::mem;
 use core::time::Duration;
 
 use raft_core::{Index, Term};
@@ -30,7 +33,8 @@ use crate::message::Wire;
 /// An ignored offer delays proposals by an election timeout, so rounds are rare.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
 
-/// The same clean-up may have hit the voters, which check their files once a second.
+/// The delay between the start of a log rewrite and the first offer. Whatever deleted this node's
+/// log files may have deleted those of the voters too, and they check their files once a second.
 const REWRITE_OFFER_DELAY: Duration = Duration::from_secs(2);
 
 /// How long a leader may commit nothing before it concludes that its followers cannot write.
@@ -38,25 +42,45 @@ const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct FullDisk {
+    /// The latest round of offers. `None` while the disk has room.
     round: Option<Round>,
+    /// No offer is made before this time, which follows any other kind of handover.
     paused_until: Time,
     /// During a log rewrite on a full disk, the earliest time for an offer.
     rewrite_offers_from: Option<Time>,
     /// The newest record that has become durable since the start.
-    pub(super) durable: Token,
-    /// A leader's commit index, and since when later entries have been waiting there.
-    uncommitted: Option<(Index, Timer)>,
+    durable: Token,
+    /// Present while this node leads, and has entries that are not committed.
+    uncommitted: Option<CommitWait>,
+}
+
+/// A leader's wait for its commit index to advance.
+#[derive(Clone, Copy, Debug)]
+struct CommitWait {
+    commit: Index,
+    /// Started when entries after `commit` began to wait.
+    timer: Timer,
 }
 
 #[derive(Clone, Debug)]
 struct Round {
+    /// The round is valid only in this term.
     term: Term,
     /// The end of the log when the round began, or its no-op entry. A voter that cannot store it
     /// cannot vote either.
     last: Index,
+    /// Whether `last` is the round's no-op entry.
     has_no_op: bool,
+    /// The voters that have had their offer.
     tried: Vec<NodeId>,
+    /// When the next round may begin. Each offer postpones it.
     ends_at: Time,
+}
+
+impl FullDisk {
+    pub(super) const fn note_durable(&mut self, token: Token) {
+        self.durable = token;
+    }
 }
 
 impl<M: Machine, W> Replica<M, W> {
@@ -65,8 +89,8 @@ impl<M: Machine, W> Replica<M, W> {
     #[doc(hidden)]
     #[must_use]
     pub fn is_log_blocked<P: Process>(&self, cx: &Context<'_, P>) -> bool {
-        let is_overdue = |(_, timer)| self.has_expired(timer, COMMIT_WAIT_MAX, cx);
-        cx.is_disk_full() || self.full_disk.0.uncommitted.is_some_and(is_overdue)
+        let is_overdue = |wait: CommitWait| self.has_expired(wait.timer, COMMIT_WAIT_MAX, cx);
+        cx.is_disk_full() || self.full_disk.uncommitted.is_some_and(is_overdue)
     }
 }
 
@@ -76,54 +100,57 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(super) fn watch_disk_space<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         self.watch_commits(cx);
         if !cx.is_disk_full() {
-            self.full_disk.0.round = None;
-            self.full_disk.0.rewrite_offers_from = None;
-        } else if self.handover.is_some_and(|it| !it.is_offer()) {
+            self.full_disk.round = None;
+            self.full_disk.rewrite_offers_from = None;
+        } else if self.handover.is_some_and(|handover| !handover.is_offer()) {
             // That handover tries the voters itself, and further offers would delay a stop.
-            self.full_disk.0.paused_until = cx.now() + ROUND_PAUSE;
+            self.full_disk.paused_until = cx.now() + ROUND_PAUSE;
         } else if self.leads()
             && !self.stays_for_rewrite(cx)
             && !self.is_handing_over()
-            && cx.now() >= self.full_disk.0.paused_until
+            && cx.now() >= self.full_disk.paused_until
         {
             self.make_next_offer(cx);
         }
     }
 
+    /// Whether a log rewrite forbids offers: at first, and then until a client wants to write.
     fn stays_for_rewrite<P: Process>(&mut self, cx: &Context<'_, P>) -> bool {
         if !self.raft.is_rewriting_log() {
-            self.full_disk.0.rewrite_offers_from = None;
+            self.full_disk.rewrite_offers_from = None;
             return false;
         }
-        let from =
-            self.full_disk.0.rewrite_offers_from.get_or_insert(cx.now() + REWRITE_OFFER_DELAY);
+        let from = self.full_disk.rewrite_offers_from.get_or_insert(cx.now() + REWRITE_OFFER_DELAY);
         cx.now() < *from || !cx.has_rejected_write()
     }
 
+    /// Times how long a leader's entries have waited at the current commit index.
     #[inline]
     fn watch_commits<P: Process>(&mut self, cx: &Context<'_, P>) {
         let commit = self.raft.commit_index();
         if commit >= self.raft.log().last().index || !self.leads() {
-            self.full_disk.0.uncommitted = None;
-        } else if self.full_disk.0.uncommitted.is_none_or(|(index, _)| index != commit) {
-            self.full_disk.0.uncommitted = Some((commit, self.start_timer(cx)));
+            self.full_disk.uncommitted = None;
+        } else if self.full_disk.uncommitted.is_none_or(|wait| wait.commit != commit) {
+            self.full_disk.uncommitted = Some(CommitWait { commit, timer: self.start_timer(cx) });
         }
     }
 
+    /// Offers the leadership to the next voter of the round, or first appends its no-op entry.
     #[cold]
     fn make_next_offer<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let now = cx.now();
         let written = cx.last_token();
         let term = self.raft.term();
-        let current =
-            self.full_disk.0.round.take().filter(|it| it.term == term && now < it.ends_at);
-        let mut round = current.unwrap_or_else(|| Round {
-            term,
-            last: self.raft.log().last().index,
-            has_no_op: false,
-            tried: Vec::new(),
-            ends_at: now + ROUND_PAUSE,
-        });
+        let mut round = match self.full_disk.round.take() {
+            Some(round) if round.term == term && now < round.ends_at => round,
+            _ => Round {
+                term,
+                last: self.raft.log().last().index,
+                has_no_op: false,
+                tried: Vec::new(),
+                ends_at: now + ROUND_PAUSE,
+            },
+        };
 
         if let Some(voter) = self.untried_voter(&round, written, now) {
             if round.has_no_op || !self.needs_third_vote(written) {
@@ -135,24 +162,25 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 round.has_no_op = true;
             }
         }
-        self.full_disk.0.round = Some(round);
+        self.full_disk.round = Some(round);
     }
 
     /// Whether the votes of this node and its successor are too few. `written` is this node's newest
     /// record.
     fn needs_third_vote(&self, written: Token) -> bool {
-        let voter_count = self.raft.members().map_or(0, |it| it.voters().size());
-        voter_count > 3 || written > self.full_disk.0.durable
+        // Two votes suffice among at most three voters, but only if this node can store its own.
+        let voter_count = self.raft.members().map_or(0, |members| members.voters().size());
+        voter_count > 3 || written > self.full_disk.durable
     }
 
     fn append_no_op<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) -> Option<Index> {
-        let mut effects = mem::take(&mut self.effects);
         let mut index = None;
-        cx.nested_sharing(&mut effects, |cx| index = self.raft.append_no_op(cx));
-        self.execute_effects(effects, cx);
+        self.call_raft(cx, |raft, cx| index = raft.append_no_op(cx));
         index
     }
 
+    /// The voter for the next offer, if it could win the election. `written` is this node's newest
+    /// record.
     fn untried_voter(&self, round: &Round, written: Token, now: Time) -> Option<NodeId> {
         let Round { last, tried, .. } = round;
 
@@ -161,12 +189,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return None;
         }
 
+        // A vote must be stored, so count only the voters whose logs are known to accept writes.
         let mut voters = self.raft.status().peers;
         voters.retain(|peer| peer.is_voter);
         let voter_count = voters.len() + 1;
         voters.retain(|peer| self.is_responsive(peer, now) && peer.matched >= *last);
 
-        let durable = &self.full_disk.0.durable;
+        let durable = &self.full_disk.durable;
         let votes = voters.len() + usize::from(written <= *durable);
         if 2 * votes <= voter_count {
             return None;

@@ -3,13 +3,19 @@
 //!
 //! | phase | the node | next |
 //! |---|---|---|
+//! | paused | waits briefly after a rejected request; a new handover begins here without a wait | confirming |
 //! | confirming | performs a quorum read, because the followers may still be applying a slow command | confirmed |
 //! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after it has stopped | transferring |
-//! | transferring | transfers the leadership to its successor | draining; if that fails, confirming for another successor, or done if only one was allowed |
+//! | transferring | transfers the leadership to its successor | draining; if that fails, paused before another successor, or done if only one was allowed |
 //! | draining | responds to forwarded requests until its peers know the next leader | done |
 //!
 //! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
-//! confirming. A single offer lasts as long as its transfer.
+//! confirming. An *offer* is a handover that tries one voter once, as `full_disk` does. It lasts as
+//! long as its transfer.
+//!
+//! # State
+//!
+//! Owns [`Handover`]. A handover that begins between steps also sets `wake_at`.
 
 use core::time::Duration;
 
@@ -17,6 +23,7 @@ use raft_core::Request;
 use raft_core::status::Peer;
 use transport::{Context, Input, NodeId, Time};
 
+use super::effects::RaftResponse;
 use super::{HANDOVER, Replica, ReplicaProcess, Routed, Timer};
 use crate::Machine;
 use crate::message::{Origin, Wire};
@@ -62,6 +69,7 @@ impl Handover {
     }
 }
 
+/// The rows of the table above.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Phase {
     /// The next read begins at this time.
@@ -85,6 +93,7 @@ impl<M: Machine> Routed<M> {
     /// As [`hand_over`](Self::hand_over), but tries the `preferred` voter first.
     pub fn hand_over_to(&mut self, preferred: Option<NodeId>) {
         if let Some(handover) = &mut self.handover {
+            // An offer would give up after one voter, so it becomes a full handover.
             if handover.is_offer() {
                 handover.target = Target::First(preferred);
                 handover.timer = None;
@@ -103,6 +112,7 @@ impl<M: Machine, W> Replica<M, W> {
         self.handover.is_some()
     }
 
+    /// Whether a peer has responded within the election timeout.
     pub(super) fn is_responsive(&self, peer: &Peer, now: Time) -> bool {
         now <= peer.heard + self.raft.config().election_timeout_min()
     }
@@ -122,14 +132,14 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Handles Raft's confirmation or rejection of the handover's request.
-    pub(super) fn on_handover_response(&mut self, is_confirmed: bool, now: Time) {
+    pub(super) fn on_handover_response(&mut self, response: RaftResponse, now: Time) {
         if let Some(Handover { phase, .. }) = &mut self.handover {
-            *phase = match *phase {
-                Phase::Confirming if is_confirmed => Phase::Confirmed(now),
-                Phase::Confirming | Phase::Transferring if !is_confirmed => {
+            *phase = match (*phase, response) {
+                (Phase::Confirming, RaftResponse::Confirmed) => Phase::Confirmed(now),
+                (Phase::Confirming | Phase::Transferring, RaftResponse::Rejected) => {
                     Phase::Paused(now + POLL_INTERVAL)
                 }
-                other => other,
+                (unchanged, _) => unchanged,
             };
         }
     }
@@ -139,9 +149,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Takes the next step of a handover.
     #[cold]
     pub(super) fn advance_handover<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        // The handover is taken out, so every `return` that does not put it back ends it.
         let Some(Handover { phase, timer, mut target }) = self.handover.take() else {
             return;
         };
+
+        // The wait for busy followers has its own limit, and the timer restarts after it.
         if let Phase::Confirmed(since) = phase
             && cx.now() < since + cx.step_limit()
             && self.has_busy_follower(cx.now())
@@ -151,7 +164,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
 
         let timer = timer.unwrap_or_else(|| self.start_timer(cx));
-        // Raft ends this transfer after an election timeout, and rejects another one until then.
+        // An offer outlasts the timer. Raft ends its transfer after an election timeout, and
+        // would reject the next offers until then.
         let awaits_offer = target == Target::Exhausted && phase == Phase::Transferring;
         if !awaits_offer && self.has_expired(timer, HANDOVER_MAX, cx) {
             return;
@@ -196,6 +210,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn other_successor(&self, last: Option<NodeId>, now: Time) -> Option<NodeId> {
         let peers = self.raft.status().peers.into_iter();
         let ids = peers.filter(|peer| self.can_succeed(peer, now)).map(|peer| peer.id);
+        // `false` sorts first, so the IDs after `last` precede the others.
         ids.min_by_key(|&id| (Some(id) <= last, id))
     }
 
@@ -203,8 +218,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.raft.status().peers.iter().any(|peer| self.raft.is_peer_busy(peer.id, now))
     }
 
+    /// Whether peers may still depend on this node: it knows no new leader, or owes a response.
     fn has_waiting_peers(&self) -> bool {
         self.raft.leader().is_none()
-            || self.open.values().any(|open| matches!(open.origin, Origin::Peer(..)))
+            || self.open.iter().any(|open| matches!(open.origin, Origin::Peer(..)))
     }
 }

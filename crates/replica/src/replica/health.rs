@@ -15,6 +15,10 @@
 //!
 //! A ready node has applied every entry that was committed before it started, and before it learned
 //! of its current leader.
+//!
+//! # State
+//!
+//! Owns [`Health`], and changes nothing else.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -24,11 +28,13 @@ use core::{fmt, mem};
 use raft_core::{Members, Request, Term};
 use transport::{Context, Input, Process, Time, Warning};
 
+use super::effects::RaftResponse;
 use super::{CHECK, Replica, ReplicaProcess, Timer};
 use crate::Machine;
 use crate::change::Nodes;
 use crate::message::Wire;
 
+/// The interval between checks, and between reviews of the alerts.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How far a ready node may be behind, in addition to two election timeouts and long steps.
@@ -71,21 +77,31 @@ pub enum Readiness {
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Health {
+    /// Whether the node is ready without a vote.
     stays_learner: bool,
+    /// The check that Raft has not answered yet. There is at most one.
     check: Option<Check>,
+    /// The earliest time for the next check.
     next_check: Time,
+    /// Whether the node is current: see the table above. It implies `has_caught_up`.
     is_current: bool,
+    /// Whether any check has succeeded since startup, however late. It is never cleared.
     has_caught_up: bool,
+    /// Whether Raft considered the disk stalled in the last step.
     is_disk_stalled: bool,
-    /// The newest term. `elections` holds the times at which the most recent terms were observed.
+    /// The newest term that was observed.
     term: Term,
+    /// When the last [`ELECTIONS_MAX`] terms were observed, oldest first.
     elections: VecDeque<Time>,
+    /// The alerts of the last review. Each has been logged once.
     alerts: Vec<Warning>,
+    /// When to recompute the alerts.
     next_review: Time,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Check {
+    /// Started with the check.
     timer: Timer,
     /// Whether its success would no longer show that the node is current.
     is_outdated: bool,
@@ -142,7 +158,8 @@ impl Health {
     }
 
     /// Handles Raft's confirmation or rejection of the check.
-    pub(super) fn on_response(&mut self, is_confirmed: bool) {
+    pub(super) fn on_response(&mut self, response: RaftResponse) {
+        let is_confirmed = response == RaftResponse::Confirmed;
         if let Some(check) = self.check.take() {
             self.has_caught_up |= is_confirmed;
             self.is_current = is_confirmed && !check.is_outdated;
@@ -168,9 +185,10 @@ impl<M: Machine, W> Replica<M, W> {
         let votes = |members: Option<&Members>| {
             members.is_some_and(|members| members.is_voter(self.raft.config().id()))
         };
+        // A promotion counts once it is committed, and a demotion as soon as it is in the log.
         let has_role = health.is_some_and(|health| health.stays_learner)
             || votes(self.raft.members()) && votes(self.raft.members_at(self.raft.commit_index()));
-        let is_loading = self.reached < self.snapshot_index();
+        let is_loading = self.is_loading_snapshot();
 
         if !self.is_member() {
             Readiness::NotMember
@@ -224,10 +242,16 @@ impl<M: Machine, W> Replica<M, W> {
         is_hung.then(|| Warning::new("disk-stalled", text))
     }
 
+    /// Names the members that are down, and so delay a new version.
     fn version_alert(&self, now: Time) -> Option<Warning> {
-        let next = self.machine.rules() + 1;
+        let current = self.machine.rules();
+        let next = current + 1;
         let mut down = self.silent(DOWNTIME_MAX, now);
-        if !(self.machine.awaits_all_members() && self.may_raise_version(next - 1)) {
+
+        // A wrapper's own version waits for every member. The machine's next version waits only for
+        // those that have not reported support.
+        let awaits_all = self.machine.awaits_all_members() && self.may_raise_version(current);
+        if !awaits_all {
             let is_due = self.has_pending_version() && self.may_raise_version(next);
             let holding = if is_due { self.lacking_support(next) } else { Vec::new() };
             down.retain(|node| holding.contains(node));
@@ -240,14 +264,17 @@ impl<M: Machine, W> Replica<M, W> {
         (!down.is_empty()).then(|| Warning::new("version-delayed", text))
     }
 
+    /// Recomputes the alerts, and logs those that are new.
     #[cold]
     fn review_alerts<P: Process>(&mut self, cx: &mut Context<'_, P>) {
         let alerts =
             [self.disk_alert(cx), self.elections_alert(cx.now()), self.version_alert(cx.now())];
         let alerts: Vec<Warning> = alerts.into_iter().flatten().collect();
         if let Some(health) = &mut self.health {
-            for new in alerts.iter().filter(|alert| !health.alerts.contains(alert)) {
-                cx.warn(new.clone());
+            for alert in &alerts {
+                if !health.alerts.contains(alert) {
+                    cx.warn(alert.clone());
+                }
             }
             health.alerts = alerts;
             health.next_review = cx.now() + CHECK_INTERVAL;

@@ -5,6 +5,10 @@
 //! the *committed* members, and a running node counts as a member only once its addition is
 //! committed. After a restart the commit index is unknown, and the log's latest membership is used
 //! until it is known again.
+//!
+//! # State
+//!
+//! Owns [`Identity`]. It also reports each committed membership to the `planner`.
 
 use alloc::vec::Vec;
 
@@ -12,7 +16,7 @@ use raft_core::{Index, Members, Raft};
 use transport::environment::{BootstrapConfig, ClusterIdentity};
 
 use super::Replica;
-use crate::Machine;
+use crate::{Config, Machine};
 
 #[derive(Clone, Debug)]
 pub(super) struct Identity {
@@ -22,15 +26,14 @@ pub(super) struct Identity {
     recovered_change: Index,
     /// Whether that entry adds this node as a learner. A later leader may have replaced it.
     is_addition_uncertain: bool,
+    /// [`Config::wait_for_initial_members`], which the environment enforces.
     waits_for_initial_members: bool,
 }
 
 impl Identity {
-    pub(super) fn recovered<T>(
-        raft: &Raft<T>,
-        waits_for_initial_members: bool,
-        stays_learner: bool,
-    ) -> Self {
+    pub(super) fn recovered<T, M>(raft: &Raft<T>, config: &Config<M>) -> Self {
+        let Config { waits_for_initial_members, stays_learner, .. } = *config;
+
         // Any later configuration shows that the addition was committed. A node that stays a
         // learner may never see one, and must still learn of its removal.
         let own = raft.config().id();
@@ -51,14 +54,15 @@ impl Identity {
         }
     }
 
+    /// The view that peers compare with theirs.
     pub(super) fn standing<T>(&self, raft: &Raft<T>) -> ClusterIdentity {
         let commit = raft.commit_index();
         // After a restart, the commit index may predate this node's addition. Prefer the recovered
         // membership entry, unless it has since been truncated.
         let recovered_index = self.recovered_change.min(raft.members_since());
         let uses_recovered = commit < recovered_index;
-        let is_at_end = uses_recovered || commit == Index(0);
-        let members = if is_at_end { raft.members() } else { raft.members_at(commit) };
+        let uses_latest = uses_recovered || commit == Index(0);
+        let members = if uses_latest { raft.members() } else { raft.members_at(commit) };
 
         // A joining node receives the entry that adds it before that entry is committed. Peers that
         // lack the entry would conclude that the node was removed.
@@ -66,16 +70,20 @@ impl Identity {
             if uses_recovered { !self.is_addition_uncertain } else { commit > Index(0) };
         let is_member = is_decided && members.is_some_and(|members| includes_self(members, raft));
 
+        let leader = if uses_recovered { None } else { raft.leader() };
         ClusterIdentity {
+            // A replica has no cluster ID. A wrapping process may set one.
             cluster: 0,
             members: members.map_or(Vec::new(), Members::ids),
             is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
+            // With a lower index, a member that is behind could take this node for a removed one.
             commit: commit.max(recovered_index).0,
-            reign: raft.leader().filter(|_| !uses_recovered).map(|leader| (raft.term().0, leader)),
+            reign: leader.map(|leader| (raft.term().0, leader)),
             was_member: self.was_member || is_member,
         }
     }
 
+    /// How the cluster was bootstrapped. Nodes with different initial members must stay apart.
     pub(super) fn founding<T>(&self, raft: &Raft<T>) -> BootstrapConfig {
         let initial_members = raft.initial_members().map_or(Vec::new(), Members::ids);
         BootstrapConfig::new(
@@ -89,7 +97,7 @@ impl Identity {
 impl<M: Machine, W> Replica<M, W> {
     /// Records a committed membership.
     pub(super) fn note_members(&mut self, members: &Members) {
-        self.identity.0.was_member |= includes_self(members, &self.raft);
+        self.identity.was_member |= includes_self(members, &self.raft);
         self.planner.note_members(members);
     }
 }

@@ -3,11 +3,15 @@
 //! Raft uses the latest membership in its log, committed or not, and a restarted node applies
 //! nothing until a leader is elected. An election therefore needs addresses from entries that are
 //! not yet applied. The node indexes such entries as they are appended.
+//!
+//! # State
+//!
+//! Owns [`AddressEntries`], and changes nothing else.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use raft_core::{Batch, Index, Members, Position};
+use raft_core::{Index, Members, Position};
 use transport::NodeId;
 use transport::environment::{Peer, Peers};
 
@@ -19,6 +23,7 @@ use crate::Machine;
 pub(super) struct AddressEntries {
     /// The end of the log when it was last searched.
     searched: Position,
+    /// Their indexes up to `searched`, ascending. Applied ones remain until the next search.
     found: Vec<Index>,
 }
 
@@ -55,7 +60,9 @@ impl<M: Machine, W> Replica<M, W> {
     #[must_use]
     pub fn is_member(&self) -> bool {
         let id = self.raft.config().id();
-        self.raft.members().is_some_and(|it| it.is_voter(id) || it.learners().contains(&id))
+        self.raft
+            .members()
+            .is_some_and(|members| members.is_voter(id) || members.learners().contains(&id))
     }
 
     /// The members in the order of their IDs, for [`Process::peers`](transport::Process::peers) of
@@ -77,8 +84,9 @@ impl<M: Machine, W> Replica<M, W> {
     /// The commands of the log that [record an address](Machine::records_address) and are not
     /// applied, oldest first. They may never be committed.
     pub fn unapplied_addresses(&self) -> impl Iterator<Item = (Index, &M::Command)> {
-        let found = self.address_entries.0.found.iter().filter(|index| **index > self.reached);
-        found.filter_map(|&index| Some((index, self.raft.log().command(index)??)))
+        let reached = self.applier.reached();
+        let unapplied = self.address_entries.found.iter().filter(move |index| **index > reached);
+        unapplied.filter_map(|&index| Some((index, self.raft.log().command(index)??)))
     }
 
     /// The progress as of the last step. O(log batches).
@@ -89,13 +97,14 @@ impl<M: Machine, W> Replica<M, W> {
         let follower = |peer: &raft_core::status::Peer| Follower {
             id: peer.id,
             lag: last.0.saturating_sub(peer.matched.0),
-            last_contact: self.stepped_at.0.since(peer.heard),
+            last_contact: self.stepped_at.since(peer.heard),
         };
+        let reached = self.applier.reached();
         let compacted = self.snapshot_index();
         let sizes = log.range(compacted.next(), last).map(|batch| batch.weight_bytes() as u64);
         Progress {
-            commit: self.raft.commit_index().max(self.reached).0,
-            applied: self.reached.0,
+            commit: self.raft.commit_index().max(reached).0,
+            applied: reached.0,
             log_entries: last.0.saturating_sub(compacted.0),
             log_bytes: sizes.sum(),
             followers: self.raft.status().peers.iter().map(follower).collect(),
@@ -106,7 +115,7 @@ impl<M: Machine, W> Replica<M, W> {
     #[inline]
     pub(super) fn find_address_entries(&mut self) {
         let log = self.raft.log();
-        let AddressEntries { searched, found } = &mut self.address_entries.0;
+        let AddressEntries { searched, found } = &mut *self.address_entries;
         if *searched == log.last() {
             return;
         }
@@ -116,11 +125,15 @@ impl<M: Machine, W> Replica<M, W> {
             found.clear();
             *searched = log.base();
         }
-        found.retain(|index| *index > self.reached);
+        let reached = self.applier.reached();
+        found.retain(|index| *index > reached);
 
-        for batch in log.range(searched.index.max(self.reached).next(), log.last().index) {
-            let entries = (batch.first().0..).zip(Batch::entries(&batch));
-            found.extend(entries.filter(|it| M::records_address(it.1)).map(|it| Index(it.0)));
+        for batch in log.range(searched.index.max(reached).next(), log.last().index) {
+            for (index, command) in (batch.first().0..).zip(batch.entries()) {
+                if M::records_address(command) {
+                    found.push(Index(index));
+                }
+            }
         }
         *searched = log.last();
     }

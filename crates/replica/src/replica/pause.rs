@@ -26,6 +26,10 @@
 //!
 //! - A pause never sets the clock below a timestamp that this node has issued.
 //! - The clock resumes from the end of a pause. Paused time is never added back.
+//!
+//! # State
+//!
+//! Owns [`Pauses`]. It also sets the `clock`.
 
 use alloc::collections::BTreeMap;
 use core::mem;
@@ -34,6 +38,7 @@ use core::time::Duration;
 use raft_core::Index;
 use transport::{Context, NodeId, Process, Time};
 
+use super::clock::Anchor;
 use super::{Replica, earlier};
 use crate::Machine;
 
@@ -45,10 +50,11 @@ const KEEPALIVE_GAP_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Pauses {
-    /// The total time that this node and its peers had spent in long steps, as of the previous
-    /// step.
+    /// The total time that this node had spent in long steps, as of the previous step.
     own_busy: Duration,
+    /// The same for its leader, or for its quorum if it leads.
     peer_busy: Duration,
+    /// Empty unless this node leads.
     leader: Waits,
 }
 
@@ -57,15 +63,18 @@ pub(super) struct Pauses {
 struct Waits {
     /// A lower bound on the timestamps of proposed but unapplied commands.
     oldest_stamp: Option<Time>,
-    /// The first entry after the latest long step.
-    stalled_to: Index,
+    /// The first entry after the latest long step, if there has been one.
+    stalled_to: Option<Index>,
     /// The latest write reply sent to each follower, kept until that follower is seen to be idle.
     replies: BTreeMap<NodeId, Reply>,
 }
 
+/// A reply that a follower may not have delivered to its client yet.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Reply {
+    /// The log time of its command.
     stamp: Time,
+    /// The monotonic time at which it was sent.
     sent: Time,
     keepalives: Keepalives,
 }
@@ -75,6 +84,7 @@ struct Reply {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Keepalives {
     None,
+    /// It arrived at this time.
     One(Time),
     Series,
 }
@@ -83,15 +93,16 @@ impl<M: Machine, W> Replica<M, W> {
     /// Subtracts the time that requests have waited from the clock, at the start of each step.
     #[inline]
     pub(super) fn pause_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
-        let Some((base, since)) = self.clock else {
+        let Some(Anchor { log_time: base, set_at }) = self.clock.anchor() else {
             return;
         };
         let own_step = growth(&mut self.pauses.own_busy, cx.busy_time());
         let peer_step = growth(&mut self.pauses.peer_busy, self.raft.peer_busy_time());
 
+        // The second and third rows of the table: waiting work limits how far the clock advances.
         let limit = if self.leads() {
             if !own_step.is_zero() || !peer_step.is_zero() {
-                self.pauses.leader.stalled_to = self.raft.log().last().index.next();
+                self.pauses.leader.stalled_to = Some(self.raft.log().last().index.next());
             }
             self.oldest_waiting(cx.now()).map(|stamp| base.max(stamp + COUNTED_WAIT_MAX))
         } else {
@@ -99,37 +110,44 @@ impl<M: Machine, W> Replica<M, W> {
             None
         };
 
-        let elapsed = cx.now().since(since);
+        // The first row: most of this node's own long step does not count.
+        let elapsed = cx.now().since(set_at);
         let counted = elapsed.saturating_sub(own_step.saturating_sub(COUNTED_WAIT_MAX));
         let time = (base + counted).min(limit.unwrap_or(Time::MAX));
         debug_assert!(time >= base, "a pause never sets the clock back");
         if time < base + elapsed {
-            self.clock = Some((time, cx.now()));
+            self.clock.set(time, cx.now());
         }
     }
 
     /// The timestamp of the oldest command whose client waits for a long step.
     fn oldest_waiting(&mut self, now: Time) -> Option<Time> {
-        let is_idle =
-            self.reached >= self.raft.log().last().index && !self.raft.has_buffered_proposals();
+        let is_idle = self.applier.reached() >= self.raft.log().last().index
+            && !self.raft.has_buffered_proposals();
         let is_stalled = self.is_stalled();
         let waits = &mut self.pauses.leader;
 
-        // Commands are applied in the order of their timestamps.
-        if waits.oldest_stamp.is_some() {
-            waits.oldest_stamp = waits.oldest_stamp.max(self.machine.time()).filter(|_| !is_idle);
+        // Commands are applied in the order of their timestamps, so no unapplied one is older than
+        // the machine's time.
+        if is_idle {
+            waits.oldest_stamp = None;
+        } else if waits.oldest_stamp.is_some() {
+            waits.oldest_stamp = waits.oldest_stamp.max(self.machine.time());
         }
-        let unsent = waits.replies.iter().filter(|(peer, reply)| {
+        let oldest_command = if is_stalled { waits.oldest_stamp } else { None };
+
+        let undelivered = waits.replies.iter().filter(|(peer, reply)| {
             reply.keepalives == Keepalives::Series && self.raft.is_peer_busy(**peer, now)
         });
-        let oldest_reply = unsent.map(|(_, reply)| reply.stamp).min();
-        earlier(waits.oldest_stamp.filter(|_| is_stalled), oldest_reply)
+        let oldest_reply = undelivered.map(|(_, reply)| reply.stamp).min();
+        earlier(oldest_command, oldest_reply)
     }
 
     /// Records that a command with this timestamp is about to be proposed.
     pub(super) fn note_stamp<P: Process>(&mut self, stamp: Time, cx: &Context<'_, P>) {
-        if self.clock.is_some() {
-            self.clock = Some((stamp, cx.now()));
+        if self.clock.is_in_use() {
+            // A pause never goes below the clock's last setting, and so not below this timestamp.
+            self.clock.set(stamp, cx.now());
             self.pauses.leader.oldest_stamp.get_or_insert(stamp);
         }
     }
@@ -138,7 +156,8 @@ impl<M: Machine, W> Replica<M, W> {
     pub(crate) fn note_reply(&mut self, follower: NodeId, now: Time) {
         if let Some(stamp) = self.machine.time() {
             let replies = &mut self.pauses.leader.replies;
-            let keepalives = replies.get(&follower).map_or(Keepalives::None, |it| it.keepalives);
+            let keepalives =
+                replies.get(&follower).map_or(Keepalives::None, |reply| reply.keepalives);
             replies.insert(follower, Reply { stamp, sent: now, keepalives });
         }
     }
@@ -168,7 +187,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Whether this leader has applied no entry from after the latest long step.
     pub(super) fn is_stalled(&self) -> bool {
-        self.reached < self.pauses.leader.stalled_to
+        self.pauses.leader.stalled_to.is_some_and(|index| self.applier.reached() < index)
     }
 }
 

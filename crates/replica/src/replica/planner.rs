@@ -22,6 +22,11 @@
 //! # Timeout
 //!
 //! A probe times out after a second, or after an election timeout if that is longer.
+//!
+//! # State
+//!
+//! Owns [`Planner`]. It also retires IDs in the `machine`, and passes a request for a version to
+//! the `agreement`.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -54,16 +59,23 @@ pub(super) struct Planner {
     removed: BTreeSet<NodeId>,
 }
 
+/// The moment from which members must show that they are live.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Probe {
+    /// The probe is valid only in this term.
     term: Term,
+    /// The commit index at that moment.
     commit: Index,
     timer: Timer,
 }
 
+/// What the leader does with a change that it does not reject at once.
 enum Decision {
+    /// Raft changes to this membership.
     Change(Members),
+    /// Raft transfers the leadership to this voter, or chooses one.
     Transfer(Option<NodeId>),
+    /// The change has already taken effect.
     Done,
     /// The request waits, and is rejected for this reason when its probe ends.
     Probing(Rejection),
@@ -99,6 +111,7 @@ pub fn greatest_id<T>(raft: &Raft<T>) -> NodeId {
 impl Planner {
     /// Records a committed configuration.
     pub(super) fn note_members(&mut self, members: &Members) {
+        // Every former member that is not in this configuration counts as removed.
         let ids = members.ids();
         self.removed.extend(&self.committed);
         self.removed.retain(|id| !ids.contains(id));
@@ -134,7 +147,7 @@ impl<M: Machine, W> Replica<M, W> {
     pub fn was_removed(&self, node: NodeId) -> bool {
         // `AddLearner` can bring a retired ID back.
         let is_retired =
-            self.machine.is_retired(node) && !self.ids_at(self.reached).contains(&node);
+            self.machine.is_retired(node) && !self.ids_at(self.applier.reached()).contains(&node);
         is_retired || self.planner.removed.contains(&node)
     }
 
@@ -160,8 +173,10 @@ impl<M: Machine, W> Replica<M, W> {
         self.raft.members_at(index).map_or(Vec::new(), Members::ids)
     }
 
+    /// Whether the latest membership is committed, but the machine has not applied it.
     fn has_unapplied_members(&self) -> bool {
-        (self.reached.next()..=self.raft.commit_index()).contains(&self.raft.members_since())
+        let unapplied = self.applier.reached().next()..=self.raft.commit_index();
+        unapplied.contains(&self.raft.members_since())
     }
 
     /// The best leadership transfer target: the non-diverged voter with the longest log. Ties go to
@@ -178,12 +193,14 @@ impl<M: Machine, W> Replica<M, W> {
     pub(super) fn plan_change<P: Process>(
         &mut self,
         ticket: u64,
-        (change, reply): (ClusterChange, ChangeReply<M>),
+        change: ClusterChange,
+        reply: ChangeReply<M>,
         cx: &Context<'_, P>,
     ) -> Option<Plan<M>> {
+        // Continue this request's probe, or begin one. Those of completed requests are dropped.
         let term = self.raft.term();
         let probes = &mut self.planner.probes;
-        probes.retain(|ticket, probe| probe.term == term && self.open.contains_key(ticket));
+        probes.retain(|ticket, probe| probe.term == term && self.open.contains(*ticket));
         let running = probes.remove(&ticket);
         let commit = self.raft.commit_index();
         let probe = running.unwrap_or_else(|| Probe { term, commit, timer: self.start_timer(cx) });
@@ -219,6 +236,7 @@ impl<M: Machine, W> Replica<M, W> {
             ClusterChange::Join { node, .. } if !roles.contains(node) && self.was_removed(node) => {
                 return Err(Rejection::Removed(node));
             }
+            // The unapplied entry may remove this very node, which `was_removed` cannot know yet.
             ClusterChange::Join { .. } if self.has_unapplied_members() => {
                 return Ok(Decision::Applying);
             }
@@ -240,6 +258,7 @@ impl<M: Machine, W> Replica<M, W> {
             ClusterChange::RaiseVersion(version) => return Ok(self.decide_raise(version, probe)),
         }
 
+        // Without a live majority of the new voters, nothing could commit, not even a change back.
         let changes_voters = !current.voters().members().eq(&roles.voters);
         let mut missing = self.not_live(probe);
         missing.retain(|node| roles.voters.contains(node));
@@ -281,6 +300,7 @@ impl<M: Machine, W> Replica<M, W> {
         Ok(Decision::Transfer(to))
     }
 
+    /// Allows a version once all members are live and support it, and waits until it is in force.
     fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
         if self.machine.rules() >= version && !self.machine.awaits_all_members() {
             self.agreement.allow(self.raft.term(), version);
@@ -317,6 +337,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// The other members that have not passed a probe so far.
     fn not_live(&self, probe: &Probe) -> Vec<NodeId> {
+        // A voter that responds but lacks the log cannot help to commit.
         let is_live = |peer: &Peer| {
             let has_log =
                 peer.matched >= probe.commit && !matches!(peer.state, PeerState::Installing { .. });

@@ -1,60 +1,45 @@
-//! Recovery from the write-ahead log, and detection of a persisted state whose log was lost.
+//! Recovery: builds a replica from its configuration, its write-ahead log, and the state that the
+//! machine has persisted.
 //!
-//! A machine that persists itself skips the entries up to its applied index. In a new log, those
-//! are not the entries that it applied. The log guard distinguishes this case from a crash:
+//! # State
 //!
-//! | at startup | the node |
-//! |---|---|
-//! | the log has a record | runs |
-//! | the log and the state are empty | applies nothing until its first record is durable |
-//! | the log is empty, and the state is not | ignores its peers, so its log stays empty |
+//! Creates every field, through the constructors of their types.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use raft_core::compaction::SnapshotSchedule;
-use raft_core::{Index, Raft, Record, RecoverError, Term};
-use transport::sorted::SortedSet;
-use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
+use raft_core::{Command, Index, Position, Raft, Record, RecoverError};
+use transport::{Effects, Recover, Stored};
 
 use super::{
-    AddressEntries, FullDisk, Health, Identity, LagMax, Marker, Pauses, Planner, Replica, Storage,
-    Waiting,
+    Alarms, Applier, Health, Identity, LogClock, LogGuard, Marker, OpenRequests, Pauses, Planner,
+    ReadRounds, Replica, Snapshots, Storage, WallClocks,
 };
+use crate::config::LogSize;
 use crate::message::Wire;
-use crate::routes::{Routes, Timeouts};
+use crate::routes::{Routes, Sweep, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Config, Machine};
 
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) enum LogGuard {
-    Open,
-    AwaitsRecord,
-    /// The state has reached this index without a log. With `is_enforced`, peers are ignored.
-    Lost {
-        applied: Index,
-        is_enforced: bool,
-    },
+/// The state that a machine has kept across the restart.
+#[derive(Clone, Copy)]
+struct Persisted {
+    /// The last entry that the state contains. An empty state precedes the first entry, index 1.
+    applied: Index,
+    /// The position of that entry, if the state is in a [`Database`](crate::Database).
+    database: Option<Position>,
 }
 
-impl LogGuard {
-    /// Whether snapshot tasks must wait until the first log record is durable.
-    pub(super) fn holds_tasks<P: Process>(self, cx: &Context<'_, P>) -> bool {
-        self == Self::AwaitsRecord && cx.last_token() > Token::NONE
-    }
-
-    pub(super) const fn ignores_peers(self) -> bool {
-        matches!(self, Self::Lost { is_enforced: true, .. })
-    }
-
-    pub(super) fn warn_if_lost<P: Process>(self, cx: &mut Context<'_, P>) {
-        if let Self::Lost { applied, .. } = self {
-            let cause = raft_core::Refusal::StateAheadOfLog { applied, last: Index(0) };
-            cx.warn(Warning::new("state-ahead-of-log", cause));
-        }
-    }
+/// The result of reading the write-ahead log.
+struct RecoveredLog<C> {
+    raft: Raft<C>,
+    marker: Marker,
+    /// The last entry that Raft's snapshot covers.
+    compacted: Index,
+    /// Whether there is neither a record nor a snapshot.
+    is_empty: bool,
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
@@ -69,97 +54,82 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         mut config: Config<M>,
         records: &mut dyn Iterator<Item = Stored<Record<M::Command>>>,
     ) -> Result<Self, RecoverError> {
-        let position = config.machine.database().map(|database| database.position());
-        let applied = position.map(|it| it.index).or(config.machine.applied()).unwrap_or_default();
-        let raft = match position {
-            Some(position) => config.raft.clone().external_snapshots(position),
-            None => config.raft.clone().last_applied(applied),
+        let persisted = Persisted::of(&mut config.machine);
+        let log = RecoveredLog::read(&Self::raft_config(&config, persisted), records)?;
+
+        let log_guard = if log.is_empty {
+            let is_enforced = config.rejects_state_without_log || persisted.database.is_some();
+            LogGuard::without_log(persisted.applied, is_enforced)
+        } else {
+            LogGuard::Open
         };
-        // A routed node reads locally when the leader's reply exceeds the message size limit.
-        let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
-
-        let mut has_log = false;
-        let mut marker = Marker::NONE;
-        let mut records = records.inspect(|_| has_log = true).inspect(|it| marker.recover(it));
-        let raft = Raft::recover_from(&raft, &mut records)?;
-        marker.end_recovery(&raft);
-
-        let is_enforced = config.rejects_state_without_log || position.is_some();
-        let compacted = raft.snapshot().map_or(Index(0), |it| it.position().index);
-        let log_guard = match applied {
-            // The log of an imported state starts with a snapshot.
-            _ if has_log || compacted > Index(0) => LogGuard::Open,
-            Index(0) if is_enforced => LogGuard::AwaitsRecord,
-            Index(0) => LogGuard::Open,
-            applied => LogGuard::Lost { applied, is_enforced },
-        };
-
-        let mut snapshots = SnapshotSchedule::new(config.snapshots.0, config.snapshots.1);
-        // The snapshot schedule does not count entries that the database already contains, so
-        // frequent restarts would otherwise let the log grow without bound.
-        if position.is_some() && applied > compacted {
-            snapshots.request();
-        } else if applied > Index(0) {
-            snapshots.count_recovered(&raft);
-        }
+        let schedule = log.snapshot_schedule(config.snapshot_interval, persisted);
+        let RecoveredLog { raft, marker, .. } = log;
 
         let timeouts = Timeouts {
             request_timeout: config.request_timeout,
             resend_interval: config.resend_interval,
         };
+        let reads_locally = config.raft.has_follower_reads();
+        let identity = Identity::recovered(&raft, &config);
         let tracks_health = config.tracks_health && W::IS_ROUTED;
-        let is_bootstrapping = raft.log().last().index == Index(0) && raft.members().is_some();
+        let last_index = raft.log().last().index;
+        // A new cluster has no earlier version to roll back to.
+        let is_bootstrapping = last_index == Index(0) && raft.members().is_some();
+
         let mut replica = Self {
-            health: tracks_health.then(|| Box::new(Health::new(config.stays_learner, raft.term()))),
-            identity: Unhashed(Identity::recovered(
-                &raft,
-                config.waits_for_initial_members,
-                config.stays_learner,
-            )),
-            recovered_to: Unhashed(raft.log().last().index),
-            raft,
-            machine: config.machine,
-            storage: position.map(|position| Box::new(Storage::new(position))),
-            log_guard,
             effects: Effects::new(),
-            open: BTreeMap::new(),
-            planned: 0,
-            waiting: Waiting::default(),
-            has_changed: false,
-            results: Vec::new(),
-            backlog: VecDeque::new(),
-            reached: applied,
-            lag_max: LagMax { entries: config.snapshots.0, bytes: config.snapshots.1 },
-            routes: Routes {
-                timeouts,
-                client_timeouts: timeouts,
-                requests_max: config.requests_max,
-                reads_locally: config.raft.has_follower_reads(),
-                ..Routes::default()
-            },
-            snapshots,
-            snapshot_remainder: VecDeque::new(),
-            snapshot_len: 0,
-            alarm_at: None,
-            wake_at: None,
-            alarm_from: Time::ZERO,
-            open_alarms: 0,
-            clock: None,
-            pauses: Pauses::default(),
-            wall_clocks: None,
-            supports_probes: SortedSet::new(),
-            applied_term: Term(0),
-            agreement: Agreement::new(config.raises_version_on_request && !is_bootstrapping),
-            planner: Planner::default(),
-            handover: None,
-            full_disk: Unhashed(FullDisk::default()),
+            machine: config.machine,
+
+            open: OpenRequests::new(config.requests_max),
+            reads: ReadRounds::default(),
+            routes: Routes::new(timeouts, reads_locally),
+            sweep: Sweep::default(),
+
+            applier: Applier::new(persisted.applied, last_index),
+            lag_max: config.snapshot_interval,
+            snapshots: Snapshots::new(schedule),
+            storage: persisted.database.map(|position| Box::new(Storage::new(position))),
+            log_guard,
             marker,
-            address_entries: Unhashed(AddressEntries::default()),
-            stepped_at: Unhashed(Time::ZERO),
-            link_limits: Unhashed(None),
+
+            clock: LogClock::default(),
+            pauses: Pauses::default(),
+            alarms: Alarms::default(),
+            wall_clocks: WallClocks::default(),
+
+            planner: Planner::default(),
+            address_entries: Unhashed::default(),
+            identity: Unhashed::new(identity),
+            agreement: Agreement::new(config.raises_version_on_request && !is_bootstrapping),
+
+            health: tracks_health.then(|| Box::new(Health::new(config.stays_learner, raft.term()))),
+            handover: None,
+            full_disk: Unhashed::default(),
+
+            wake_at: None,
+            stepped_at: Unhashed::default(),
+            raft,
         };
+
+        // An election may need these addresses before any entry is applied.
         replica.find_address_entries();
         Ok(replica)
+    }
+
+    /// Completes the user's Raft configuration.
+    fn raft_config(
+        config: &Config<M>,
+        Persisted { applied, database }: Persisted,
+    ) -> raft_core::Config {
+        // Raft must not deliver the entries that the state contains: they would be applied twice.
+        let raft_config = match database {
+            Some(position) => config.raft.clone().external_snapshots(position),
+            None => config.raft.clone().last_applied(applied),
+        };
+
+        // A routed node reads locally when the leader's reply exceeds the message size limit.
+        if W::IS_ROUTED { raft_config.follower_reads() } else { raft_config }
     }
 }
 
@@ -179,5 +149,47 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
         Self::recover_owned(config.clone(), records)
+    }
+}
+
+impl Persisted {
+    fn of<M: Machine>(machine: &mut M) -> Self {
+        let database = machine.database().map(|database| database.position());
+        let applied = database.map(|position| position.index).or(machine.applied());
+        Self { applied: applied.unwrap_or_default(), database }
+    }
+}
+
+impl<C: Command + Clone> RecoveredLog<C> {
+    fn read(
+        raft_config: &raft_core::Config,
+        records: &mut dyn Iterator<Item = Stored<Record<C>>>,
+    ) -> Result<Self, RecoverError> {
+        // The records can be read only once, so the marker sees them on their way to Raft.
+        let mut has_records = false;
+        let mut marker = Marker::NONE;
+        let mut records = records.inspect(|stored| {
+            has_records = true;
+            marker.recover(stored);
+        });
+        let raft = Raft::recover_from(raft_config, &mut records)?;
+        marker.end_recovery(&raft);
+
+        // The log of an imported state has no record, but starts with a snapshot.
+        let compacted = raft.snapshot().map_or(Index(0), |snapshot| snapshot.position().index);
+        let is_empty = !has_records && compacted == Index(0);
+        Ok(Self { raft, marker, compacted, is_empty })
+    }
+
+    /// Creates a schedule that accounts for the entries in the persisted state. Raft does not
+    /// deliver them again, so frequent restarts would otherwise let the log grow without bound.
+    fn snapshot_schedule(&self, interval: LogSize, persisted: Persisted) -> SnapshotSchedule {
+        let mut schedule = SnapshotSchedule::new(interval.entries, interval.bytes);
+        if persisted.database.is_some() && persisted.applied > self.compacted {
+            schedule.request();
+        } else if persisted.applied > Index(0) {
+            schedule.count_recovered(&self.raft);
+        }
+        schedule
     }
 }

@@ -1,6 +1,9 @@
-//! Log rewrite: saves the state in memory after the environment has lost durable records.
-
-use core::mem;
+//! Log rewrite: writes the whole log again from memory, after the environment has lost durable
+//! records.
+//!
+//! # State
+//!
+//! Owns none. It writes the `marker` again, and may request one of the `snapshots`.
 
 use raft_core::{Index, Term};
 use transport::Context;
@@ -10,8 +13,8 @@ use crate::Machine;
 use crate::message::Wire;
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Whether there is anything to save. Raft never stores a ballot of term 0, so wrappers use that
-    /// record as a marker.
+    /// Whether there is anything to rewrite. In term 0, a rewrite would store a ballot of that
+    /// term. Raft never does so otherwise, and wrappers use that record as a marker of their own.
     pub(super) fn has_state(&self) -> bool {
         self.raft.term() > Term(0)
     }
@@ -23,13 +26,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.marker.write(cx);
         }
 
-        let mut effects = mem::take(&mut self.effects);
-        cx.nested_sharing(&mut effects, |cx| self.raft.rewrite_log(cx));
-        self.execute_effects(effects, cx);
+        self.call_raft(cx, |raft, cx| raft.rewrite_log(cx));
 
         // Earlier releases may reject a rewritten log that has no snapshot.
-        if self.raft.snapshot().is_none() && self.reached > Index(0) {
-            self.snapshots.request();
+        if self.raft.snapshot().is_none() && self.applier.reached() > Index(0) {
+            self.snapshots.schedule.request();
         }
     }
 }

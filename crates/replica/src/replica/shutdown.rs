@@ -1,11 +1,14 @@
 //! Shutdown: the final events of the requests that are open when a node stops.
+//!
+//! # State
+//!
+//! Owns none. It empties `open`.
 
 use alloc::vec::Vec;
-use core::mem;
 
 use transport::{Context, Process};
 
-use super::{Open, Replica, Stage};
+use super::{Replica, Stage};
 use crate::message::Origin;
 use crate::{Event, EventOf, Machine, Refusal, Request};
 
@@ -20,15 +23,17 @@ impl<M: Machine, W> Replica<M, W> {
     where
         P: Process<Event: From<EventOf<M>>, Request: Into<Request<M::Request>>>,
     {
-        let (leader, refusal) = (None, Refusal::Raft(raft_core::Refusal::Stopped));
-        for Open { origin, ask, stage, .. } in mem::take(&mut self.open).into_values() {
-            let Origin::Client(id) = origin else {
+        let leader = None;
+        let refusal = Refusal::Raft(raft_core::Refusal::Stopped);
+        for open in self.open.take_all() {
+            // A peer's request ends at that peer, after a leader change or its timeout.
+            let Origin::Client(id) = open.origin else {
                 continue;
             };
-            let event = match stage {
+            let event = match open.stage() {
                 Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) => Event::Unknown { id },
                 Stage::Parked | Stage::Read | Stage::Wait => {
-                    Event::Refused { request: Request { id, ask }, leader, refusal }
+                    Event::Refused { request: Request { id, ask: open.ask }, leader, refusal }
                 }
             };
             cx.emit_early(event.into());

@@ -10,19 +10,16 @@
 //!
 //! Only committed entries count. The node can apply those without any further message, so the
 //! throttle always ends.
+//!
+//! # State
+//!
+//! Changes none. The limit is `lag_max`.
 
 use raft_core::parts::Entries;
-use raft_core::{Index, Message, Position};
+use raft_core::{Message, Position};
 
 use super::Replica;
 use crate::Machine;
-
-/// The limit on committed but unapplied entries.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct LagMax {
-    pub(super) entries: u64,
-    pub(super) bytes: usize,
-}
 
 impl<M: Machine, W> Replica<M, W> {
     /// Filters a peer's message before it reaches Raft. Returns `None` to drop it.
@@ -42,10 +39,11 @@ impl<M: Machine, W> Replica<M, W> {
             {
                 return None;
             }
+            // Without its entries, the append still serves as a heartbeat.
             Message::Append { entries, .. } if self.is_lagging() => *entries = Entries::none(),
             // An empty probe is let through, because its response reports where to resume.
             Message::InstallSnapshot { commands, is_last, .. }
-                if (*is_last || !commands.is_empty()) && self.reached < self.snapshot_index() =>
+                if (*is_last || !commands.is_empty()) && self.is_loading_snapshot() =>
             {
                 return None;
             }
@@ -57,24 +55,22 @@ impl<M: Machine, W> Replica<M, W> {
     /// Whether the committed but unapplied entries exceed the limit.
     #[inline]
     pub(super) fn is_lagging(&self) -> bool {
-        self.reached < self.raft.commit_index() && self.exceeds_lag_max()
+        self.applier.reached() < self.raft.commit_index() && self.exceeds_lag_max()
     }
 
     #[cold]
     fn exceeds_lag_max(&self) -> bool {
-        let (done, commit) = (self.reached.max(self.snapshot_index()), self.raft.commit_index());
+        // The entries that a snapshot covers will never be applied.
+        let done = self.applier.reached().max(self.snapshot_index());
+        let commit = self.raft.commit_index();
         if commit.0.saturating_sub(done.0) > self.lag_max.entries {
             return true;
         }
+
         let mut bytes = 0_usize;
         self.raft.log().range(done.next(), commit).any(|batch| {
             bytes = bytes.saturating_add(batch.weight_bytes());
             bytes > self.lag_max.bytes
         })
-    }
-
-    /// The last entry that Raft's newest snapshot covers.
-    pub(super) fn snapshot_index(&self) -> Index {
-        self.raft.snapshot().map_or(Index(0), |snapshot| snapshot.position().index)
     }
 }

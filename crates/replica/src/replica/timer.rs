@@ -1,4 +1,8 @@
 //! Timeouts that are extended while the cluster is busy with long steps.
+//!
+//! # State
+//!
+//! Changes none. Other modules keep a [`Timer`] in their own state.
 
 use core::time::Duration;
 

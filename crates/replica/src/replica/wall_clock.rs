@@ -14,13 +14,17 @@
 //! The confirmation avoids a transfer when all clocks are set at about the same time. Leadership
 //! cannot bounce forever: the clock tolerance for a successor is tighter than that for the current
 //! leader, by more than the measurement error.
+//!
+//! # State
+//!
+//! Owns [`WallClocks`], and changes nothing else. Its leadership transfer counts as an alarm.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use raft_core::Term;
 use transport::sorted::{SortedMap, SortedSet};
-use transport::{Context, Input, NodeId, Process, Time, Token, Warning};
+use transport::{Context, NodeId, Process, Time, Token, Warning};
 
 use super::{ALARM, Replica, ReplicaProcess};
 use crate::clock_probe::ClockProbe;
@@ -34,69 +38,110 @@ const SUCCESSOR_ERROR_MS: u64 = 1_200;
 const JUMP_THRESHOLD_MS: u64 = 250;
 /// A reading is wrong by at most half of its round trip.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
+/// The interval at which a poll repeats its unanswered probes.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an idle voter may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval between polls, once the verdict is settled.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// An offset large enough that every machine with a wall clock corrects it.
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
-/// The leader's polling state. It is valid for one term, or until the local wall clock jumps.
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+/// What this node knows about the wall clocks of the voters.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct WallClocks {
+    /// Present only on a leader whose state machine uses the wall clock.
+    polling: Option<Polling>,
+    /// The voters that are known to run a release with clock probes. It outlasts terms.
+    supports_probes: SortedSet<NodeId>,
+}
+
+/// A leader's series of polls. It is valid for one term, or until the local wall clock jumps.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Polling {
     term: Term,
-    /// The local wall clock minus the monotonic clock.
+    /// The local wall clock minus the monotonic clock, when the series began.
     skew_ms: i64,
+    /// The result of the last poll that has ended.
     verdict: Option<Verdict>,
+    /// The poll in progress.
     poll: Option<Poll>,
     /// When to send the next probes.
-    pub(super) due: Time,
+    due: Time,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Verdict {
+    /// The leader's clock counts as correct.
     Agreed,
+    /// A majority agrees with `successor`, whose clock is `ahead_ms` ahead of the leader's.
     Outvoted { successor: NodeId, ahead_ms: i64 },
+    /// No clock has a majority.
     Split,
 }
 
+/// One round of probes to all voters.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Poll {
+    /// Responses to probes from before this time do not count.
     began: Time,
     /// [`Replica::stalled`] at that time.
     stalled: Duration,
     /// How far each voter's clock is ahead of this one.
     ahead_ms: SortedMap<NodeId, i64>,
-    /// The nodes that sent other messages after the timeout, except those whose response is merely
-    /// late.
-    silent: SortedSet<NodeId>,
+    /// The nodes that are alive after the timeout, and from which no further reading is expected:
+    /// they have responded, or have never shown support for probes.
+    alive: SortedSet<NodeId>,
+}
+
+/// A voter's wall clock, relative to the leader's.
+#[derive(Clone, Copy)]
+struct Reading {
+    voter: NodeId,
+    ahead_ms: i64,
+}
+
+impl WallClocks {
+    /// When the node must be woken to send probes.
+    pub(super) fn poll_due(&self) -> Option<Time> {
+        self.polling.as_ref().map(|polling| polling.due)
+    }
 }
 
 impl Poll {
     /// Returns `None` if further responses may change the result.
     fn verdict(&self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
-        let reading =
-            |id: &NodeId| if *id == own { Some(0) } else { self.ahead_ms.get(id).copied() };
-        let readings: Vec<_> = voters.iter().filter_map(|id| Some((*id, reading(id)?))).collect();
+        let reading_of = |&voter: &NodeId| {
+            let ahead_ms = if voter == own { 0 } else { *self.ahead_ms.get(&voter)? };
+            Some(Reading { voter, ahead_ms })
+        };
+        let readings: Vec<Reading> = voters.iter().filter_map(reading_of).collect();
         let is_majority = |count: usize| count > voters.len() / 2;
-        let agrees = |ahead_ms: i64, error_ms: u64| {
-            is_majority(readings.iter().filter(|it| it.1.abs_diff(ahead_ms) <= error_ms).count())
+        let majority_agrees = |ahead_ms: i64, error_ms: u64| {
+            let is_close = |other: &&Reading| other.ahead_ms.abs_diff(ahead_ms) <= error_ms;
+            is_majority(readings.iter().filter(is_close).count())
         };
 
-        if agrees(0, LEADER_ERROR_MS) {
+        if majority_agrees(0, LEADER_ERROR_MS) {
             return Some(Verdict::Agreed);
         }
-        if let Some(&(successor, ahead_ms)) =
-            readings.iter().find(|it| agrees(it.1, SUCCESSOR_ERROR_MS))
+        if let Some(&Reading { voter, ahead_ms }) =
+            readings.iter().find(|reading| majority_agrees(reading.ahead_ms, SUCCESSOR_ERROR_MS))
         {
-            return Some(Verdict::Outvoted { successor, ahead_ms });
+            return Some(Verdict::Outvoted { successor: voter, ahead_ms });
         }
 
-        let silent = voters.iter().filter(|id| self.silent.contains(id));
-        let alive = voters.iter().filter(|id| **id == own || self.silent.contains(id)).count();
-        let is_over = readings.len() == voters.len() || is_majority(alive);
-        let is_earlier_release = readings.iter().all(|it| it.0 == own) && silent.count() > 0;
-        is_over.then_some(if is_earlier_release { Verdict::Agreed } else { Verdict::Split })
+        // No clock has a majority so far. That is final once every voter has responded, or once a
+        // majority is alive and has nothing to add.
+        let alive_count = voters.iter().filter(|id| **id == own || self.alive.contains(id)).count();
+        if readings.len() < voters.len() && !is_majority(alive_count) {
+            return None;
+        }
+
+        // Live peers without a single reading run a release that drops probes.
+        let has_live_peer = voters.iter().any(|id| self.alive.contains(id));
+        let has_peer_reading = readings.iter().any(|reading| reading.voter != own);
+        Some(if has_live_peer && !has_peer_reading { Verdict::Agreed } else { Verdict::Split })
     }
 }
 
@@ -107,20 +152,24 @@ impl<M: Machine, W> Replica<M, W> {
         now: Time,
         cx: &Context<'_, P>,
     ) -> Option<M::Command> {
-        self.machine.clock(now, agreed_wall(self.wall_clocks(cx)?.verdict?, cx.wall())?)
+        let wall = agreed_wall(self.clock_verdict(cx)?, cx.wall())?;
+        self.machine.clock(now, wall)
     }
 
     /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a
     /// small correction only at a single voter, where it takes no round trip, and after a long
     /// step, which may have paused the log time.
     pub(super) fn awaits_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
-        let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
-        let wall = verdict.map_or(Some(cx.wall()), |verdict| agreed_wall(verdict, cx.wall()));
-        let is_alone = || self.raft.members().is_some_and(|it| it.voters().members().count() == 1);
-        wall.is_some_and(|wall| {
-            self.machine.clock(now, wall).is_some()
-                && (!self.machine.tolerates_clock(now, wall) || self.is_stalled() || is_alone())
-        })
+        // Until the poll ends, the leader's own clock shows whether a correction may follow.
+        let verdict = self.clock_verdict(cx).unwrap_or(Verdict::Agreed);
+        let Some(wall) = agreed_wall(verdict, cx.wall()) else {
+            return false;
+        };
+
+        let is_alone =
+            || self.raft.members().is_some_and(|members| members.voters().members().count() == 1);
+        self.machine.clock(now, wall).is_some()
+            && (!self.machine.tolerates_clock(now, wall) || self.is_stalled() || is_alone())
     }
 
     /// Whether a request is a read that need not wait for a correction, which a blocked log may
@@ -136,18 +185,29 @@ impl<M: Machine, W> Replica<M, W> {
             return false;
         }
 
-        let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
-        let wall = verdict.and_then(|it| agreed_wall(it, cx.wall())).unwrap_or(cx.wall());
-        self.open
-            .get(&ticket)
-            .is_some_and(|open| self.machine.reads_without_clock(&open.ask, now, wall))
+        let agreed = self.clock_verdict(cx).and_then(|verdict| agreed_wall(verdict, cx.wall()));
+        let wall = agreed.unwrap_or(cx.wall());
+        let open = self.open.get(ticket);
+        open.is_some_and(|open| self.machine.reads_without_clock(&open.ask, now, wall))
     }
 
-    fn wall_clocks<P: Process>(&self, cx: &Context<'_, P>) -> Option<&WallClocks> {
-        self.wall_clocks.as_ref().filter(|clocks| {
-            clocks.term == self.raft.term()
-                && clocks.skew_ms.abs_diff(skew_ms(cx)) <= JUMP_THRESHOLD_MS
-        })
+    /// The result of the last poll, if it is still valid.
+    fn clock_verdict<P: Process>(&self, cx: &Context<'_, P>) -> Option<Verdict> {
+        self.valid_polling(cx)?.verdict
+    }
+
+    /// The series of polls, unless the term has changed or the local wall clock has jumped.
+    fn valid_polling<P: Process>(&self, cx: &Context<'_, P>) -> Option<&Polling> {
+        let polling = self.wall_clocks.polling.as_ref()?;
+        let is_valid = polling.term == self.raft.term()
+            && polling.skew_ms.abs_diff(skew_ms(cx)) <= JUMP_THRESHOLD_MS;
+        is_valid.then_some(polling)
+    }
+
+    /// Whether the machine keeps a wall clock. If so, it would correct one of two distant times.
+    fn uses_wall_clock<P: Process>(&self, cx: &Context<'_, P>) -> bool {
+        let is_wrong = |wall| self.machine.clock(self.time(cx), wall).is_some();
+        is_wrong(cx.wall() + YEAR) || is_wrong(cx.wall())
     }
 }
 
@@ -156,34 +216,40 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     #[inline]
     pub(super) fn watch_wall_clocks<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         if !self.leads() {
-            self.wall_clocks = None;
-        } else if let Some(clocks) = self.wall_clocks(cx) {
-            if clocks.due <= cx.now() {
+            self.wall_clocks.polling = None;
+        } else if let Some(polling) = self.valid_polling(cx) {
+            if polling.due <= cx.now() {
                 self.poll_wall_clocks(cx);
             }
-        } else {
-            let is_wrong = |wall| self.machine.clock(self.time(cx), wall).is_some();
-            let has_wall_clock = is_wrong(cx.wall() + YEAR) || is_wrong(cx.wall());
-            self.wall_clocks = has_wall_clock.then(|| {
-                let (term, skew_ms) = (self.raft.term(), skew_ms(cx));
-                WallClocks { term, skew_ms, verdict: None, poll: None, due: cx.now() }
+        } else if self.uses_wall_clock(cx) {
+            self.wall_clocks.polling = Some(Polling {
+                term: self.raft.term(),
+                skew_ms: skew_ms(cx),
+                verdict: None,
+                poll: None,
+                due: cx.now(),
             });
-            if has_wall_clock {
-                self.poll_wall_clocks(cx);
-            }
+            self.poll_wall_clocks(cx);
+        } else {
+            self.wall_clocks.polling = None;
         }
     }
 
+    /// Begins a poll unless one is in progress, and probes the voters that have not responded.
     #[cold]
     fn poll_wall_clocks<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let (stalled, own, mut pending) =
-            (self.stalled(cx), self.raft.config().id(), self.voters());
-        let Some(clocks) = &mut self.wall_clocks else {
+        let stalled = self.stalled(cx);
+        let own = self.raft.config().id();
+        let mut pending = self.voters();
+        let Some(polling) = &mut self.wall_clocks.polling else {
             return;
         };
-        clocks.due = cx.now() + RETRY_INTERVAL;
-        let poll =
-            clocks.poll.get_or_insert_with(|| Poll { began: cx.now(), stalled, ..Poll::default() });
+        polling.due = cx.now() + RETRY_INTERVAL;
+        let poll = polling.poll.get_or_insert_with(|| Poll {
+            began: cx.now(),
+            stalled,
+            ..Poll::default()
+        });
 
         pending.retain(|id| *id != own && !poll.ahead_ms.contains_key(id));
         for voter in pending {
@@ -203,7 +269,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) -> bool {
         if let Some(probe) = ClockProbe::decode(message) {
             if self.raft.members().is_some_and(|members| members.is_voter(from)) {
-                self.supports_probes.insert(from);
+                self.wall_clocks.supports_probes.insert(from);
             }
             match probe {
                 ClockProbe::Query { sent_at } => {
@@ -214,7 +280,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return true;
         }
 
-        if self.wall_clocks.as_ref().is_some_and(|clocks| clocks.poll.is_some()) {
+        if self.wall_clocks.polling.as_ref().is_some_and(|polling| polling.poll.is_some()) {
             self.on_other_message(from, cx);
         }
         false
@@ -229,6 +295,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.send(to, Message::Raft(probe.encode()), Token::NONE, cx);
     }
 
+    /// Records a voter's response to the probe that was sent at `sent_at`.
     #[cold]
     fn on_reading<P: ReplicaProcess<M>>(
         &mut self,
@@ -238,9 +305,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let round_trip = cx.now().since(sent_at);
-        if let Some(WallClocks { poll: Some(poll), skew_ms, .. }) = &mut self.wall_clocks
+        if let Some(Polling { poll: Some(poll), skew_ms, .. }) = &mut self.wall_clocks.polling
             && (poll.began..=cx.now()).contains(&sent_at)
         {
+            // Assume that the voter read its clock halfway through the round trip.
             let ahead_ms = millis(wall) - millis(sent_at + round_trip / 2) - *skew_ms;
             // A slow response counts only if it shows agreement even with the worst-case error.
             let worst_ms = u128::from(ahead_ms.unsigned_abs()) + round_trip.as_millis() / 2;
@@ -251,13 +319,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
+    /// Records that a node is alive, unless its response may still arrive.
     #[cold]
     fn on_other_message<P: ReplicaProcess<M>>(&mut self, from: NodeId, cx: &mut Context<'_, P>) {
         let stalled = self.stalled(cx);
-        if let Some(WallClocks { poll: Some(poll), .. }) = &mut self.wall_clocks
+        if let Some(Polling { poll: Some(poll), .. }) = &mut self.wall_clocks.polling
             && cx.now() >= poll.began + RESPONSE_TIMEOUT + stalled.saturating_sub(poll.stalled)
-            && (poll.ahead_ms.contains_key(&from) || !self.supports_probes.contains(&from))
-            && poll.silent.insert(from)
+            && (poll.ahead_ms.contains_key(&from)
+                || !self.wall_clocks.supports_probes.contains(&from))
+            && poll.alive.insert(from)
         {
             self.try_finish_poll(cx);
         }
@@ -265,28 +335,32 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Ends the poll if its result is known.
     fn try_finish_poll<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let (own, voters) = (self.raft.config().id(), self.voters());
-        let is_valid = self.wall_clocks(cx).is_some();
-        let Some(clocks) = self.wall_clocks.as_mut().filter(|_| is_valid) else {
+        if self.valid_polling(cx).is_none() {
+            return;
+        }
+        let own = self.raft.config().id();
+        let voters = self.voters();
+        let Some(polling) = &mut self.wall_clocks.polling else {
             return;
         };
-        let Some(verdict) = clocks.poll.as_ref().and_then(|poll| poll.verdict(own, &voters)) else {
+        let Some(verdict) = polling.poll.as_ref().and_then(|poll| poll.verdict(own, &voters))
+        else {
             return;
         };
 
-        let before = clocks.verdict.replace(verdict);
+        // An unsettled verdict is checked again soon.
+        let before = polling.verdict.replace(verdict);
         let is_confirmed =
             matches!((before, verdict), (Some(Verdict::Outvoted { .. }), Verdict::Outvoted { .. }));
         let is_settled = is_confirmed || verdict == Verdict::Agreed;
-        clocks.poll = None;
-        clocks.due = cx.now() + if is_settled { POLL_INTERVAL } else { RESPONSE_TIMEOUT };
+        polling.poll = None;
+        polling.due = cx.now() + if is_settled { POLL_INTERVAL } else { RESPONSE_TIMEOUT };
 
         match verdict {
             Verdict::Outvoted { successor, ahead_ms } if is_confirmed => {
                 cx.warn(clock_skew_warning(successor, ahead_ms));
                 let transfer = raft_core::Request::Transfer { id: ALARM, to: Some(successor) };
-                self.open_alarms += 1;
-                self.step_raft(Input::Request(transfer), cx);
+                self.submit_alarm(transfer, cx);
             }
             Verdict::Split if before != Some(verdict) => {
                 let text = "no majority of the nodes agrees on the wall clock: the log's wall clock is not corrected";

@@ -7,9 +7,14 @@
 //! 3. A node responds `NotTaken` only for a term that began after its own start. For an earlier
 //!    term it may have accepted a copy before it crashed, so it stays silent, and a write ends as
 //!    unknown.
+//!
+//! # State
+//!
+//! Owns [`Sent`] and [`Received`], and changes nothing else.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use raft_core::Term;
 use transport::NodeId;
 
 use crate::message::Attempt;
@@ -20,38 +25,59 @@ const MISSING_MAX: usize = 4_096;
 
 /// The sending side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Sent {
+pub(super) struct Sent {
     /// This node's incarnation: a random number chosen at each start.
-    pub(crate) incarnation: u64,
-    target: (NodeId, u64),
+    incarnation: u64,
+    /// The receiver of the last attempt, if there was one.
+    target: Option<Target>,
+    /// The number of attempts at that receiver.
     number: u64,
+}
+
+/// The leader of one term.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Target {
+    leader: NodeId,
+    term: Term,
 }
 
 /// The receiving side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Received {
+pub(super) struct Received {
     /// The term that the node had reached when it started.
-    pub(crate) first_term: u64,
-    /// The newest term in which the node received requests.
+    first_term: u64,
+    /// The term that `numbers` belongs to. It only grows.
     term: u64,
-    numbers: BTreeMap<(NodeId, u64), Numbers>,
-    /// The keys of `numbers`, the oldest first.
-    incarnations: VecDeque<(NodeId, u64)>,
+    /// The numbers that each sender has used in that term.
+    numbers: BTreeMap<Sender, Numbers>,
+    /// The keys of `numbers`, the oldest first. There are at most [`INCARNATIONS_MAX`].
+    incarnations: VecDeque<Sender>,
+}
+
+/// A node between one start and the next. Its numbers begin at 1 again after a restart.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+struct Sender {
+    node: NodeId,
+    incarnation: u64,
 }
 
 /// A set of sequence numbers, stored as the highest one and the gaps below it.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Numbers {
+    /// Every number from 1 to this one is in the set, unless it is missing.
     highest: u64,
+    /// The highest gaps, at most [`MISSING_MAX`].
     missing: BTreeSet<u64>,
 }
 
 impl Numbers {
-    /// Inserts a number, and returns whether it is new. An evicted gap counts as already seen.
+    /// Inserts a number, and returns whether it is new. An evicted gap counts as already seen, so
+    /// its request is dropped rather than executed twice.
     fn insert(&mut self, number: u64) -> bool {
         if number <= self.highest {
             return self.missing.remove(&number);
         }
+
         let first = number.saturating_sub(MISSING_MAX as u64);
         self.missing.extend(first.max(self.highest + 1)..number);
         while self.missing.len() > MISSING_MAX {
@@ -63,20 +89,35 @@ impl Numbers {
 }
 
 impl Sent {
+    pub(super) const fn start(&mut self, incarnation: u64) {
+        self.incarnation = incarnation;
+    }
+
     /// The ID of the next attempt at this leader.
-    pub(crate) fn attempt(&mut self, leader: NodeId, term: u64, ticket: u64) -> Attempt {
-        if self.target != (leader, term) {
-            self.target = (leader, term);
+    pub(super) fn attempt(&mut self, leader: NodeId, term: Term, ticket: u64) -> Attempt {
+        let target = Some(Target { leader, term });
+        if self.target != target {
+            self.target = target;
             self.number = 0;
         }
         self.number += 1;
-        Attempt { term, incarnation: self.incarnation, number: self.number, ticket }
+        Attempt { term: term.0, incarnation: self.incarnation, number: self.number, ticket }
+    }
+
+    /// Whether this node made an attempt after its last start.
+    pub(super) const fn is_of_this_incarnation(&self, attempt: &Attempt) -> bool {
+        attempt.incarnation == self.incarnation
     }
 }
 
 impl Received {
-    /// Whether this is the first copy of a request of this term.
-    pub(crate) fn is_first(&mut self, from: NodeId, attempt: &Attempt) -> bool {
+    pub(super) const fn start(&mut self, term: Term) {
+        self.first_term = term.0;
+    }
+
+    /// Records an attempt, and returns whether it is certainly the first copy.
+    pub(super) fn is_first(&mut self, from: NodeId, attempt: &Attempt) -> bool {
+        // The numbers of these terms are forgotten, so the request may have been accepted already.
         if attempt.term <= self.first_term || attempt.term < self.term {
             return false;
         }
@@ -86,7 +127,7 @@ impl Received {
             self.incarnations.clear();
         }
 
-        let sender = (from, attempt.incarnation);
+        let sender = Sender { node: from, incarnation: attempt.incarnation };
         if !self.numbers.contains_key(&sender) {
             if self.incarnations.len() == INCARNATIONS_MAX
                 && let Some(oldest) = self.incarnations.pop_front()

@@ -1,0 +1,240 @@
+//! The request life cycle: admission, planning, and submission to Raft.
+//!
+//! To *plan* a request is to let the machine decide how it is served. A *sweep* is a pass over all
+//! open requests. It is in `routes`, as are forwarding and the delivery of results.
+//!
+//! | a request is | its [`Stage`] | until | then |
+//! |---|---|---|---|
+//! | parked | `Parked` | a leader is known; a replica without forwarding plans it at once | planned if this node leads, else forwarded |
+//! | held by a leader | `Parked` | a sweep finds that the leader knows the log's cluster version and clocks, and that its machine keeps up | planned, by ticket: for [`Routed`](crate::Routed), the order of arrival |
+//! | probing | `Parked` | the leader knows whether a cluster change is safe | settling, or completed |
+//! | reading | `Read` | Raft confirms that the state is up to date | the machine reads |
+//! | writing | `Write` | its command is committed and applied | completed with the machine's reply, or blocked |
+//! | settling | `Settle` | a membership change or leadership transfer is complete | completed with the reply of the plan |
+//! | blocked | `Wait` | a command changes the state | planned again |
+//! | blocked | `Wait` | the node loses the leadership | rejected |
+//!
+//! # State
+//!
+//! Owns none. It changes `open`, schedules the `sweep`, takes replies from the `applier`, and
+//! reports the end of `alarms`.
+
+use core::time::Duration;
+
+use raft_core::Index;
+use transport::{Context, Input, Process, RequestId, Time, Token};
+
+use super::apply::CommandResult;
+use super::{ALARM, Open, Replica, ReplicaProcess, Stage};
+use crate::message::{Origin, Resolution, Wire};
+use crate::routes::{Deadline, Resend};
+use crate::{Event, Machine, Plan, Refusal, Request};
+
+/// The delay before a leader plans a held or probing request again.
+const REPLAN_DELAY: Duration = Duration::from_millis(5);
+
+/// The number of blocked requests that one step plans again.
+const PLANS_MAX: usize = 256;
+
+/// The number of blocked requests that may propose a command at once. It is small because they
+/// often compete for the same resource.
+const PROPOSALS_MAX: usize = 64;
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Admits or rejects the request of a local client.
+    pub(super) fn on_request<P: ReplicaProcess<M>>(
+        &mut self,
+        request: Request<M::Request>,
+        cx: &mut Context<'_, P>,
+    ) {
+        let is_routed = P::Message::IS_ROUTED;
+        if let Some(refusal) = self.reason_to_reject(request.id, is_routed) {
+            let leader = self.raft.leader();
+            return cx.emit_early(Event::Refused { request, leader, refusal }.into());
+        }
+
+        let Request { id, ask } = request;
+        let ticket = if is_routed { self.open.next_ticket() } else { id.0 };
+        self.admit_as(ticket, Origin::Client(id), ask, cx);
+    }
+
+    fn reason_to_reject(&self, id: RequestId, is_routed: bool) -> Option<Refusal> {
+        // Without routing, Raft bounds the requests that it is given, but it sees no held request.
+        let is_bounded_here = is_routed || self.sweep.holds_requests();
+        if is_bounded_here && self.open.is_full() {
+            return Some(Refusal::Raft(raft_core::Refusal::Overloaded));
+        }
+
+        // Without routing, the ID becomes the ticket, and Raft's events carry it.
+        if !is_routed && (id >= ALARM || self.open.contains(id.0)) {
+            return Some(Refusal::RepeatedId);
+        }
+        None
+    }
+
+    /// Opens a request under a new ticket, and plans or forwards it.
+    pub(crate) fn admit<P: ReplicaProcess<M>>(
+        &mut self,
+        origin: Origin,
+        ask: M::Request,
+        cx: &mut Context<'_, P>,
+    ) {
+        let ticket = self.open.next_ticket();
+        self.admit_as(ticket, origin, ask, cx);
+    }
+
+    fn admit_as<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        origin: Origin,
+        ask: M::Request,
+        cx: &mut Context<'_, P>,
+    ) {
+        let timeouts = self.routes.timeouts_of(origin);
+        let resend = match timeouts.resend_interval {
+            Some(interval) if M::is_read(&ask) => Some(Resend::new(interval)),
+            _ => None,
+        };
+        let deadline = if P::Message::IS_ROUTED {
+            let at = cx.now() + timeouts.request_timeout;
+            self.sweep.schedule_by(at);
+            Some(Deadline::Extensible { at, stalled: self.stalled(cx) })
+        } else {
+            None
+        };
+
+        self.open.insert(ticket, Open::new(origin, ask, deadline, resend));
+        self.route(ticket, cx);
+    }
+
+    /// Plans a parked request and executes the plan, unless the request must stay parked.
+    pub(crate) fn plan<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+        let leads = self.leads();
+        let now = self.time(cx);
+        if leads && self.must_hold(now, cx) && !self.skips_correction(ticket, now, cx) {
+            return self.sweep.hold_requests_until(cx.now() + REPLAN_DELAY);
+        }
+        let Some(open) = self.open.get(ticket) else {
+            return;
+        };
+
+        // The node's own requests are the steps of the version agreement, which the machine plans.
+        let plan = match self.machine.cluster_change(&open.ask) {
+            Some((change, reply)) if open.origin != Origin::Own => {
+                if leads {
+                    self.plan_change(ticket, change, reply, cx)
+                } else {
+                    // `execute_plan` rejects this on a follower.
+                    Some(Plan::Wait)
+                }
+            }
+            _ => Some(self.machine.plan(&open.ask, now, &self.raft)),
+        };
+
+        match plan {
+            Some(plan) => self.execute_plan(ticket, plan, now, cx),
+            None => self.sweep.schedule_by(cx.now() + REPLAN_DELAY),
+        }
+    }
+
+    /// Whether a leader must not plan requests yet. `now` is the log time.
+    fn must_hold<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
+        // A later request must not overtake those that are held.
+        self.sweep.holds_requests()
+            || self.is_behind()
+            || self.is_lagging()
+            || self.awaits_wall_clock(now, cx)
+    }
+
+    /// Submits, completes or blocks a request, according to the plan made at the log time `now`.
+    #[inline]
+    fn execute_plan<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        plan: Plan<M>,
+        now: Time,
+        cx: &mut Context<'_, P>,
+    ) {
+        let id = RequestId(ticket);
+        let leads = self.leads();
+        let (request, stage) = match plan {
+            Plan::Read if P::Message::IS_ROUTED => return self.join_read_round(ticket, cx),
+            Plan::Read => (raft_core::Request::Read { id }, Stage::Read),
+            Plan::Write(command) => (raft_core::Request::Propose { id, command }, Stage::Write),
+            Plan::Change(members, reply) => {
+                (raft_core::Request::Change { id, members }, Stage::Settle(reply))
+            }
+            Plan::Transfer(to, reply) => {
+                (raft_core::Request::Transfer { id, to }, Stage::Settle(reply))
+            }
+            Plan::Answer(reply) if leads => {
+                return self.finish(ticket, Resolution::Done(reply), Token::NONE, cx);
+            }
+            Plan::Wait if leads && self.open.may_block() => return self.open.block(ticket),
+            // A follower's state may be stale, and a leader has too many blocked requests.
+            Plan::Answer(_) | Plan::Wait => {
+                use raft_core::Refusal::{NotLeader, Overloaded};
+                let refusal = Refusal::Raft(if leads { Overloaded } else { NotLeader });
+                let resolution = Resolution::Refused(refusal, self.raft.leader());
+                return self.finish(ticket, resolution, Token::NONE, cx);
+            }
+        };
+
+        self.open.mark_submitted(ticket, stage);
+        if leads && matches!(request, raft_core::Request::Propose { .. }) {
+            self.note_stamp(now, cx);
+        }
+        self.step_raft(Input::Request(request), cx);
+    }
+
+    /// Plans blocked requests again after the state has changed, a bounded number in each step.
+    #[inline]
+    pub(super) fn replan_blocked<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        self.open.begin_pass_if_changed();
+
+        let mut proposals = 0;
+        for _ in 0..self.open.replans_due().min(PLANS_MAX) {
+            // Further attempts would only fill the log. The other requests wait for the change that
+            // these proposals make.
+            if proposals >= PROPOSALS_MAX {
+                return self.open.end_pass();
+            }
+            let Some(ticket) = self.open.unblock_next() else {
+                return;
+            };
+
+            self.plan(ticket, cx);
+            if matches!(self.open.get(ticket).map(Open::stage), Some(Stage::Write)) {
+                proposals += 1;
+            }
+        }
+    }
+
+    /// Completes a request that Raft has executed. `index` is its log entry, or `None` for a
+    /// leadership transfer.
+    ///
+    /// Raft emits a committed batch in the same step as the outcomes of its proposals, and before
+    /// them. So the machine's reply is at hand, unless a snapshot has replaced the entry.
+    pub(super) fn on_executed<P: ReplicaProcess<M>>(
+        &mut self,
+        id: RequestId,
+        index: Option<Index>,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        let ticket = id.0;
+        let Some(open) = self.open.get_mut(ticket) else {
+            return self.alarms.note_ended(id);
+        };
+
+        let resolution = match open.take_planned_reply() {
+            Some(reply) => Resolution::Done(reply),
+            None => match index.and_then(|index| self.applier.take_result(index)) {
+                Some(CommandResult::Reply(reply)) => Resolution::Done(reply),
+                Some(CommandResult::Blocked) => return self.open.block(ticket),
+                None => Resolution::Unknown,
+            },
+        };
+        self.finish(ticket, resolution, after, cx);
+    }
+}
