@@ -226,8 +226,8 @@ impl Lifecycle {
         &mut self,
         node: NodeId,
         newest: Token,
-        standing: ClusterIdentity,
-        founding: BootstrapConfig,
+        cluster_view: ClusterIdentity,
+        bootstrap_config: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         if let Some(verdict) = Verdict::read(files)? {
@@ -236,7 +236,7 @@ impl Lifecycle {
 
         let seed = self.random.choose(u64::MAX);
         let mut identity = Identity::read(node, &self.settings, seed, files)?;
-        identity.observe(standing, founding);
+        identity.observe(cluster_view, bootstrap_config);
         identity.begin_epoch(newest, files)?;
 
         // A joining node has not stored a cluster ID yet, so it expects the ID of the cluster that
@@ -246,7 +246,7 @@ impl Lifecycle {
         if let Some(discovery) = &mut self.discovery {
             // A backup that was configured after the cluster was created is not its origin.
             let began_empty = Origin::decode(identity.ids.cluster().origin) == Origin::Empty;
-            discovery.machine.origin = if began_empty { 0 } else { identity.founding_origin() };
+            discovery.machine.origin = if began_empty { 0 } else { identity.required_backup() };
         }
 
         self.links.configure(&self.settings.peers);
@@ -260,18 +260,18 @@ impl Lifecycle {
     /// Updates the process's view of the cluster.
     pub fn observe(
         &mut self,
-        standing: ClusterIdentity,
-        founding: BootstrapConfig,
+        cluster_view: ClusterIdentity,
+        bootstrap_config: BootstrapConfig,
         peers: Option<Peers>,
     ) {
-        if standing.members.len() > 1 {
+        if cluster_view.members.len() > 1 {
             self.warn_if_id_unconfigured();
         }
         let Some(identity) = &mut self.identity else { return };
         if let Some(discovery) = &mut self.discovery {
-            discovery.observe_standing(&standing);
+            discovery.observe_cluster(&cluster_view);
         }
-        identity.observe(standing, founding);
+        identity.observe(cluster_view, bootstrap_config);
 
         if self.links.reported != peers {
             let members = peers.iter().flat_map(|peers| &peers.members);
@@ -317,14 +317,14 @@ impl Lifecycle {
     /// The file `identity` cannot be written.
     pub fn begin_log(
         &mut self,
-        standing: ClusterIdentity,
-        founding: BootstrapConfig,
+        cluster_view: ClusterIdentity,
+        bootstrap_config: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         let Some(identity) = self.identity.as_mut().filter(|it| !it.has_log()) else {
             return Ok(());
         };
-        identity.begin_log(standing, founding);
+        identity.begin_log(cluster_view, bootstrap_config);
         identity.ids.store_changes(files)?;
         self.share_cluster_id();
 
@@ -346,12 +346,12 @@ impl Lifecycle {
     /// # Errors
     ///
     /// This build does not support them, or the file `identity` cannot be written.
-    pub fn raise(&mut self, rules: ClusterVersions, files: &mut dyn Files) -> Result<(), Error> {
+    pub fn raise(&mut self, versions: ClusterVersions, files: &mut dyn Files) -> Result<(), Error> {
         let Some(identity) = &mut self.identity else { return Ok(()) };
-        identity.ids.raise(rules, files)?;
+        identity.ids.raise(versions, files)?;
         identity.ids.check_version(self.settings.supported_version)?;
 
-        let needed = identity.ids.rules.begun;
+        let needed = identity.ids.versions.begun;
         self.close_incompatible(needed);
         self.share_cluster_id();
         Ok(())

@@ -84,8 +84,8 @@ impl Origin {
 }
 
 impl Leadership {
-    pub(super) fn of(standing: &ClusterIdentity) -> Option<Self> {
-        standing.reign.map(|(term, leader)| Self { term, leader })
+    pub(super) fn of(cluster_view: &ClusterIdentity) -> Option<Self> {
+        cluster_view.reign.map(|(term, leader)| Self { term, leader })
     }
 }
 
@@ -123,7 +123,7 @@ impl Agreement {
     pub(super) fn update(
         &mut self,
         node: NodeId,
-        standing: &ClusterIdentity,
+        cluster_view: &ClusterIdentity,
         initial_members: &[NodeId],
         random: impl FnOnce() -> u64,
     ) {
@@ -131,15 +131,15 @@ impl Agreement {
             self.id.origin = checksum(initial_members).max(1);
         }
 
-        let leads = |it: &Leadership| it.leader == node && standing.commit > 0;
-        let leadership = Leadership::of(standing).filter(leads);
+        let leads = |it: &Leadership| it.leader == node && cluster_view.commit > 0;
+        let leadership = Leadership::of(cluster_view).filter(leads);
         if leadership.is_none() || self.id.random != 0 {
             return;
         }
 
         let lacks =
             |it: &NodeId| *it == node || self.peers_without_id.get(it) == leadership.as_ref();
-        if standing.members.iter().all(lacks) {
+        if cluster_view.members.iter().all(lacks) {
             self.id.random = random().max(1);
         }
     }
@@ -195,13 +195,13 @@ mod tests {
                     0 | 1 => *view = newest,
                     2 => {
                         let (members, reign) = (members.to_vec(), Some(*view));
-                        let standing = ClusterIdentity {
+                        let cluster_view = ClusterIdentity {
                             members,
                             commit: 1,
                             reign,
                             ..ClusterIdentity::default()
                         };
-                        agreement.update(NodeId(index as u32), &standing, &[], || {
+                        agreement.update(NodeId(index as u32), &cluster_view, &[], || {
                             generated += 1;
                             generated
                         });

@@ -308,12 +308,12 @@ impl Conflict {
 
 impl Claim {
     pub(super) fn new(
-        standing: &ClusterIdentity,
+        cluster_view: &ClusterIdentity,
         has_begun: bool,
         origin: u64,
         peer: NodeId,
     ) -> Self {
-        let ClusterIdentity { members, is_founded, was_member, .. } = standing;
+        let ClusterIdentity { members, is_founded, was_member, .. } = cluster_view;
         let stage = if members.is_empty() || *is_founded && !was_member {
             Stage::Silent
         } else if *is_founded {
@@ -326,10 +326,10 @@ impl Claim {
 
         Self {
             stage,
-            cluster: standing.cluster,
+            cluster: cluster_view.cluster,
             list: checksum(members) ^ origin,
-            commit: standing.commit,
-            leadership: Leadership::of(standing),
+            commit: cluster_view.commit,
+            leadership: Leadership::of(cluster_view),
             has_peer: members.contains(&peer),
             is_alone: members.len() == 1,
             ..Self::default()

@@ -21,8 +21,8 @@ use super::dialling::Retry;
 use super::discovery::Exchange;
 use super::epochs::Mark;
 use super::hello::{
-    Credentials, Greeting, IdentifiedPulse, MessageFormat, Parcel, Pulse, Response, V4, V5, V6,
-    VERSION,
+    Credentials, Greeting, Heartbeat, IdentifiedHeartbeat, MessageFormat, Parcel, Response, V4, V5,
+    V6, VERSION,
 };
 use super::{Action, ConnectionId, Lifecycle, Phase, Route};
 
@@ -181,10 +181,10 @@ impl Lifecycle {
             Parcel::Message { newest, message } => {
                 return Some((self.accept(id, newest)?, message));
             }
-            Parcel::Pulse(pulse) => self.handle_heartbeat(id, &pulse),
-            Parcel::IdentifiedPulse(IdentifiedPulse { mut pulse, cluster }) => {
-                pulse.claim.identity = Some(cluster);
-                self.handle_heartbeat(id, &pulse);
+            Parcel::Heartbeat(heartbeat) => self.handle_heartbeat(id, &heartbeat),
+            Parcel::IdentifiedHeartbeat(IdentifiedHeartbeat { mut heartbeat, cluster }) => {
+                heartbeat.claim.identity = Some(cluster);
+                self.handle_heartbeat(id, &heartbeat);
             }
             Parcel::Addresses(addresses) => self.handle_addresses(id, addresses),
         }
@@ -281,16 +281,19 @@ impl Lifecycle {
                 continue;
             }
             let claim = identity.claim(*peer);
-            let pulse = Pulse { newest: self.header(*peer), claim, wall_ms: self.wall_ms() };
-            let pulse = match claim.identity.filter(|_| *version >= V5) {
-                Some(cluster) => Parcel::<()>::IdentifiedPulse(IdentifiedPulse { pulse, cluster }),
-                None => Parcel::Pulse(pulse),
+            let heartbeat =
+                Heartbeat { newest: self.header(*peer), claim, wall_ms: self.wall_ms() };
+            let heartbeat = match claim.identity.filter(|_| *version >= V5) {
+                Some(cluster) => {
+                    Parcel::<()>::IdentifiedHeartbeat(IdentifiedHeartbeat { heartbeat, cluster })
+                }
+                None => Parcel::Heartbeat(heartbeat),
             };
 
             // With a very small message size limit, the heartbeat or the addresses are not sent.
             let framing = self.format_of(*version).framing();
             let mut bytes = Vec::new();
-            let _ = framing.encode(&pulse, &mut bytes);
+            let _ = framing.encode(&heartbeat, &mut bytes);
             if *version >= V6 {
                 let _ = framing.encode(&addresses, &mut bytes);
             }
@@ -335,16 +338,16 @@ impl Lifecycle {
         Ok(())
     }
 
-    fn handle_heartbeat(&mut self, id: ConnectionId, pulse: &Pulse) {
-        let Some(peer) = self.accept(id, pulse.newest) else { return };
-        self.clocks.record(peer, pulse.wall_ms, (self.wall_ms(), self.now));
+    fn handle_heartbeat(&mut self, id: ConnectionId, heartbeat: &Heartbeat) {
+        let Some(peer) = self.accept(id, heartbeat.newest) else { return };
+        self.clocks.record(peer, heartbeat.wall_ms, (self.wall_ms(), self.now));
 
         let run = self.session(id).and_then(|session| session.credentials.run);
         let Some(identity) = &mut self.identity else { return };
         if let Some(run) = run {
             identity.incumbents.record_heartbeat(peer, run, id, self.now);
         }
-        if !identity.handle_heartbeat(peer, &pulse.claim) {
+        if !identity.handle_heartbeat(peer, &heartbeat.claim) {
             self.close_connection(id, &Response::Apart.to_string());
         }
     }

@@ -367,17 +367,17 @@ impl Discovery {
         self.machine.origin = settings.origin;
     }
 
-    pub(super) fn observe_standing(&mut self, standing: &ClusterIdentity) {
-        self.has_log = standing.is_founded;
-        if standing.is_founded && standing.was_member {
+    pub(super) fn observe_cluster(&mut self, cluster_view: &ClusterIdentity) {
+        self.has_log = cluster_view.is_founded;
+        if cluster_view.is_founded && cluster_view.was_member {
             self.machine.confirm_addition();
         }
 
         let own = self.machine.state.stage.id();
-        if standing.reign.is_none_or(|(_, leader)| Some(leader) != own) {
-            self.commit_as_follower = standing.commit;
+        if cluster_view.reign.is_none_or(|(_, leader)| Some(leader) != own) {
+            self.commit_as_follower = cluster_view.commit;
         }
-        self.has_committed_as_leader = standing.commit > self.commit_as_follower;
+        self.has_committed_as_leader = cluster_view.commit > self.commit_as_follower;
     }
 
     pub(super) fn observe_view(&mut self, view: View) {

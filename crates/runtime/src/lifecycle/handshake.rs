@@ -81,7 +81,7 @@ impl Lifecycle {
         };
 
         let ids = &identity.ids;
-        let mut decision = match greeting.mismatch(&self.settings, ids.node, ids.rules.begun) {
+        let mut decision = match greeting.mismatch(&self.settings, ids.node, ids.versions.begun) {
             Some(mismatch) => mismatch.into(),
             None if greeting.is_guess => check_guess(identity, &greeting, self.now),
             None => identity.check_greeting(peer, &greeting.credentials, self.now),
@@ -131,7 +131,7 @@ impl Lifecycle {
         let Some(identity) = &mut self.identity else { return Ok(()) };
 
         let node = identity.ids.node;
-        let needed = identity.ids.rules.begun;
+        let needed = identity.ids.versions.begun;
         if credentials.supported_version < needed {
             self.retry(id, Retry::Rarely, &unsupported(needed));
             return Ok(());
@@ -226,7 +226,7 @@ impl Lifecycle {
 
         // Once a cluster version is active, do not fall back to a link version that cannot report
         // cluster versions.
-        let oldest = if identity.ids.rules.begun == 0 { V1 } else { V3 };
+        let oldest = if identity.ids.versions.begun == 0 { V1 } else { V3 };
         let retry = match decision.response {
             Response::OtherVersion { version: older } if (oldest..version).contains(&older) => {
                 // The message encoding is unchanged since version 4, so buffered messages can still

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | 1 | `Hello` | `Welcome` to `OtherLimit` |
 //! | 2 | `Hello`, `Introduction` | `Welcome` to `Encrypted` |
-//! | 3 | as version 2, plus the newest cluster version that it supports | `Welcome` to `OtherRules`; `Welcome` is followed by `Reply` |
+//! | 3 | as version 2, plus the newest cluster version that it supports | `Welcome` to `OtherClusterVersion`; `Welcome` is followed by `Reply` |
 //! | 4 | as version 3, plus `Claim` | `Welcome` to `OtherSurvivor`; `Welcome` is followed by `Reply` and `Claim` |
 //! | 5 | as version 4, plus `Lineage` | `Welcome` to `Duplicate`; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
 //! | 6 | as version 5, plus `Proof` | as version 5, plus `Confirm` |
@@ -104,7 +104,8 @@ pub(super) struct Lineage {
     pub(super) cluster: Reported,
     pub(super) epochs: Report,
     /// The receiver's token whose epoch the sender requests.
-    pub(super) asks: u64,
+    #[serde(rename = "asks")]
+    pub(super) requested_token: u64,
     /// The random ID of the sender's process.
     pub(super) run: u64,
 }
@@ -126,7 +127,7 @@ pub(super) struct Credentials {
     pub(super) introduction: Option<Introduction>,
     pub(super) claim: Option<Claim>,
     pub(super) epochs: Option<Report>,
-    pub(super) asks: u64,
+    pub(super) requested_token: u64,
     pub(super) run: Option<u64>,
     pub(super) proof: Option<Proof>,
 }
@@ -161,7 +162,8 @@ pub(super) enum Response {
     RolledBack,
     Excluded,
     Encrypted,
-    OtherRules {
+    #[serde(rename = "OtherRules")]
+    OtherClusterVersion {
         needed: u32,
     },
     /// The two nodes contradict each other, and the receiver need not exit.
@@ -194,16 +196,19 @@ pub(crate) enum Parcel<M> {
         message: M,
     },
     /// The heartbeat of version 4.
-    Pulse(Pulse),
+    #[serde(rename = "Pulse")]
+    Heartbeat(Heartbeat),
     /// The heartbeat from version 5 on.
-    IdentifiedPulse(IdentifiedPulse),
+    #[serde(rename = "IdentifiedPulse")]
+    IdentifiedHeartbeat(IdentifiedHeartbeat),
     /// Follows each heartbeat from version 6 on.
     Addresses(Addresses),
 }
 
 /// A heartbeat: the state of the sender, sent once a second.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(crate) struct Pulse {
+#[serde(rename = "Pulse")]
+pub(crate) struct Heartbeat {
     pub(super) newest: u64,
     pub(super) claim: Claim,
     /// The wall clock of the sender, in milliseconds since 1970.
@@ -211,8 +216,10 @@ pub(crate) struct Pulse {
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(crate) struct IdentifiedPulse {
-    pub(super) pulse: Pulse,
+#[serde(rename = "IdentifiedPulse")]
+pub(crate) struct IdentifiedHeartbeat {
+    #[serde(rename = "pulse")]
+    pub(super) heartbeat: Heartbeat,
     pub(super) cluster: Reported,
 }
 
@@ -288,7 +295,7 @@ impl Greeting {
         let hello = &self.hello;
         let lacks_version = self.credentials.supported_version < needed;
 
-        // Before version 3, a node cannot decode `OtherRules`.
+        // Before version 3, a node cannot decode `OtherClusterVersion`.
         if !(V1..=VERSION).contains(&hello.version) || lacks_version && hello.version < V3 {
             return Some(Response::OtherVersion { version: VERSION });
         }
@@ -301,7 +308,7 @@ impl Greeting {
         if hello.message_bytes_max != settings.message_bytes_max {
             return Some(Response::OtherLimit { message_bytes_max: settings.message_bytes_max });
         }
-        lacks_version.then_some(Response::OtherRules { needed })
+        lacks_version.then_some(Response::OtherClusterVersion { needed })
     }
 }
 
@@ -337,7 +344,7 @@ impl Credentials {
             claim.identity = Some(lineage.cluster);
             self.introduction = Some(lineage.introduction);
             self.epochs = Some(lineage.epochs);
-            self.asks = lineage.asks;
+            self.requested_token = lineage.requested_token;
             self.run = Some(lineage.run);
         }
         self.claim = Some(claim);
@@ -429,7 +436,7 @@ impl fmt::Display for Response {
             Self::Excluded => f.write_str("its forced recovery has excluded this node"),
             Self::Encrypted => f.write_str("it accepts only TLS links"),
             Self::RolledBack => f.write_str("it has seen newer records of this node"),
-            Self::OtherRules { needed } => {
+            Self::OtherClusterVersion { needed } => {
                 write!(f, "it needs cluster version {needed}, which this build does not support")
             }
             Self::Apart => f.write_str(

@@ -94,8 +94,8 @@ pub(super) struct Identity {
     /// The random ID of this process.
     run: u64,
     /// The process's view of the cluster, as last observed.
-    standing: ClusterIdentity,
-    founding: BootstrapConfig,
+    cluster_view: ClusterIdentity,
+    bootstrap_config: BootstrapConfig,
     has_begun: bool,
     /// The peers that this node has reached since it started, directly or through another peer.
     reached: BTreeSet<NodeId>,
@@ -158,8 +158,8 @@ impl Identity {
             configured_origin: settings.origin,
             run: random.choose(u64::MAX),
             random,
-            standing: ClusterIdentity::default(),
-            founding: BootstrapConfig::default(),
+            cluster_view: ClusterIdentity::default(),
+            bootstrap_config: BootstrapConfig::default(),
             has_begun: false,
             reached: BTreeSet::new(),
             epoch_requests: BTreeMap::new(),
@@ -175,13 +175,14 @@ impl Identity {
         newest: Token,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
-        let would_create_cluster = !self.standing.is_founded && !self.standing.members.is_empty();
+        let would_create_cluster =
+            !self.cluster_view.is_founded && !self.cluster_view.members.is_empty();
         if would_create_cluster && self.expected_cluster.is_some() {
             return Err(Error::WouldFound { node: self.ids.node });
         }
         if would_create_cluster && newest == Token::NONE {
             self.ids.created_cluster_alone =
-                self.standing.members.len() == 1 && self.configured_origin == 0;
+                self.cluster_view.members.len() == 1 && self.configured_origin == 0;
         }
         // An earlier run may have stopped after storing an origin, but before its first record.
         if would_create_cluster {
@@ -193,8 +194,8 @@ impl Identity {
 
     pub(super) fn begin_process(&mut self, files: &mut dyn Files) -> Result<(), Error> {
         self.has_begun = true;
-        if self.founding.backup != 0 {
-            self.set_origin(self.founding.backup);
+        if self.bootstrap_config.backup != 0 {
+            self.set_origin(self.bootstrap_config.backup);
             self.ids.store_changes(files)?;
         }
         self.ids.serve_clients(files)
@@ -210,8 +211,12 @@ impl Identity {
     }
 
     /// Applies the first view with a log. Without a leader, any voter may have sent its snapshot.
-    pub(super) fn begin_log(&mut self, standing: ClusterIdentity, founding: BootstrapConfig) {
-        self.observe(standing, founding);
+    pub(super) fn begin_log(
+        &mut self,
+        cluster_view: ClusterIdentity,
+        bootstrap_config: BootstrapConfig,
+    ) {
+        self.observe(cluster_view, bootstrap_config);
         if self.agreement.id.origin == 0 {
             self.set_origin(self.sender_origin);
         }
@@ -222,10 +227,14 @@ impl Identity {
         self.ids.set_cluster(self.agreement.id);
     }
 
-    pub(super) fn observe(&mut self, standing: ClusterIdentity, founding: BootstrapConfig) {
+    pub(super) fn observe(
+        &mut self,
+        cluster_view: ClusterIdentity,
+        bootstrap_config: BootstrapConfig,
+    ) {
         // A follower adopts a known ID immediately. Otherwise a leader could generate a second ID,
         // and a joining node could connect to another cluster while it has none.
-        if let Some((_, leader)) = standing.reign {
+        if let Some((_, leader)) = cluster_view.reign {
             let reported = self.peer_clusters.get(&leader).copied().unwrap_or_default();
             if self.agreement.id.random == 0 {
                 self.expected_cluster = self.expected_cluster.or(NonZeroU64::new(reported.random));
@@ -237,10 +246,15 @@ impl Identity {
         }
 
         let generate_id = || self.random.choose(u64::MAX);
-        self.agreement.update(self.ids.node, &standing, &founding.initial_members, generate_id);
+        self.agreement.update(
+            self.ids.node,
+            &cluster_view,
+            &bootstrap_config.initial_members,
+            generate_id,
+        );
         self.ids.set_cluster(self.agreement.id);
-        self.standing = standing;
-        self.founding = founding;
+        self.cluster_view = cluster_view;
+        self.bootstrap_config = bootstrap_config;
     }
 
     /// Records that the peer requests the epoch of `token` in the next handshake.
@@ -258,7 +272,7 @@ impl Identity {
         credentials: &Credentials,
         now: Time,
     ) -> Decision {
-        self.record_epoch_request(peer, credentials.asks);
+        self.record_epoch_request(peer, credentials.requested_token);
 
         self.suspicions.retain(|_, suspicion| now < suspicion.until);
         let confirms =
@@ -364,7 +378,7 @@ impl Identity {
         // proof.
         let (caller, called) =
             if credentials.proof.is_some() { (theirs, own) } else { (own, theirs) };
-        let is_unproven = caller.is_unknown_joiner(&called) || self.is_empty_namesake(&pair);
+        let is_unproven = caller.is_unknown_joiner(&called) || self.is_implausible_new_node(&pair);
         let conflict = pair.conflict().or(is_unproven.then(Conflict::default));
 
         // A duplicate process must not be reported as a lost disk or a rollback. A node of another
@@ -398,7 +412,7 @@ impl Identity {
     }
 
     pub(super) const fn has_log(&self) -> bool {
-        self.standing.is_founded
+        self.cluster_view.is_founded
     }
 
     /// Whether this node is in a cluster to which the caller does not belong. A sole creator cannot
@@ -406,9 +420,10 @@ impl Identity {
     pub(super) fn is_outsider(&self, peer: NodeId, credentials: &Credentials) -> bool {
         let own = self.claim(peer);
         let storage_ids = credentials.introduction.zip(self.ids.storage_id(peer));
-        let is_namesake = storage_ids.is_some_and(|(caller, known)| caller.storage_id != known);
+        let has_other_storage =
+            storage_ids.is_some_and(|(caller, known)| caller.storage_id != known);
         let shares_id = credentials.claim.is_some_and(|claim| own.shares_id(&claim));
-        let is_member = shares_id || own.has_peer && !is_namesake;
+        let is_member = shares_id || own.has_peer && !has_other_storage;
         self.has_log() && !self.is_sole_creator() && !is_member
     }
 
@@ -416,12 +431,12 @@ impl Identity {
     pub(super) fn is_member_with(&self, credentials: &Credentials) -> bool {
         let own = self.ids.cluster().random;
         let theirs = credentials.claim.and_then(|claim| claim.identity).map(|it| it.id.random);
-        self.standing.is_founded && own != 0 && theirs == Some(own)
+        self.cluster_view.is_founded && own != 0 && theirs == Some(own)
     }
 
     /// Whether the peer is new and unknown, has a different list, and cannot be the member whose ID
     /// it has.
-    fn is_empty_namesake(&self, pair: &Pair) -> bool {
+    fn is_implausible_new_node(&self, pair: &Pair) -> bool {
         let Pair { own, peer_id, peer, .. } = pair;
         let is_implausible = if self.voters.contains(peer_id) {
             // Once a cluster has an ID, an empty voter learns it from a member that knows it.
@@ -440,7 +455,7 @@ impl Identity {
         // A peer with a backup compares the origins itself.
         let has_backup = matches!(Origin::decode(list), Origin::Backup(_));
         let fits = !differ(origin, list) || origin == list ^ self.configured_origin;
-        has_backup || fits || self.founding.configured_members.contains(&peer)
+        has_backup || fits || self.bootstrap_config.configured_members.contains(&peer)
     }
 
     /// Whether this node is new, and a first-time caller has a different member list.
@@ -495,7 +510,7 @@ impl Identity {
         // Before version 4, a peer rejects this node regardless of which side has a quorum. An
         // earlier release also reports a removal to a separate quorum.
         let respects_quorum = version >= V4 && response != Response::Removed;
-        let may_exit = respects_quorum || self.standing.reign.is_none();
+        let may_exit = respects_quorum || self.cluster_view.reign.is_none();
         Decision { exit: response.exit(node, peer).filter(|_| may_exit), response, warning }
     }
 
@@ -537,25 +552,25 @@ impl Identity {
     pub(super) fn mark_reached(&mut self, peer: NodeId, claim: Option<&Claim>) {
         self.reached.insert(peer);
         if claim.is_some_and(|claim| claim.vouches_for(&self.claim(peer))) {
-            self.reached.extend(&self.standing.members);
+            self.reached.extend(&self.cluster_view.members);
         }
     }
 
     /// The initial members for which a new node still waits.
     pub(super) fn unreached(&self) -> Vec<NodeId> {
-        if self.standing.is_founded || !self.founding.waits_for_all {
+        if self.cluster_view.is_founded || !self.bootstrap_config.waits_for_all {
             return Vec::new();
         }
-        let members = self.standing.members.iter().copied();
+        let members = self.cluster_view.members.iter().copied();
         members.filter(|id| *id != self.ids.node && !self.reached.contains(id)).collect()
     }
 
     /// The content of the `verdict` file, which blocks a restart. `None` if a restart is harmless.
     pub(super) fn verdict(&self, exit: &Error, reports_peers: bool) -> Option<files::Verdict> {
         // A node with data and no cluster ID may have been rejected by another cluster.
-        let has_membership = reports_peers || !self.standing.members.is_empty();
+        let has_membership = reports_peers || !self.cluster_view.members.is_empty();
         let is_lost =
-            has_membership && (!self.standing.is_founded || self.agreement.id.random != 0);
+            has_membership && (!self.cluster_view.is_founded || self.agreement.id.random != 0);
 
         match *exit {
             Error::PeerRolledBack { peer, lost, .. } => {
@@ -574,10 +589,10 @@ impl Identity {
     }
 
     /// The backup that other initial members must have, or 0 for none.
-    pub(super) const fn founding_origin(&self) -> u64 {
+    pub(super) const fn required_backup(&self) -> u64 {
         match Origin::decode(self.agreement.id.origin) {
             Origin::Backup(stored) => stored,
-            _ if self.founding.backup != 0 => self.founding.backup,
+            _ if self.bootstrap_config.backup != 0 => self.bootstrap_config.backup,
             _ => self.configured_origin,
         }
     }
@@ -587,13 +602,14 @@ impl Identity {
     pub(super) fn is_sole_creator(&self) -> bool {
         self.ids.created_cluster_alone
             && !self.has_configured_cluster
-            && self.standing.is_founded
-            && self.standing.members == [self.ids.node]
+            && self.cluster_view.is_founded
+            && self.cluster_view.members == [self.ids.node]
     }
 
     /// This node's view of the cluster, as it reports it to a peer.
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
-        let mut claim = Claim::new(&self.standing, self.has_begun, self.founding_origin(), peer);
+        let mut claim =
+            Claim::new(&self.cluster_view, self.has_begun, self.required_backup(), peer);
         claim.exclusion = self.ids.exclusion(peer);
         claim.identity = Some(self.reported_cluster());
         claim
@@ -605,7 +621,7 @@ impl Identity {
             introduction: Introduction { newest, ..self.ids.own },
             cluster: self.reported_cluster(),
             epochs: self.ids.epochs.report(self.epoch_requests.get(&peer).copied().unwrap_or(0)),
-            asks: self.ids.mark(peer).token,
+            requested_token: self.ids.mark(peer).token,
             run: self.run,
         }
     }
@@ -614,9 +630,9 @@ impl Identity {
     fn private_claim(&self, peer: NodeId) -> Claim {
         let mut claim = self.claim(peer);
         claim.is_sole_creator = self.is_sole_creator();
-        claim.backup = self.founding.backup;
+        claim.backup = self.bootstrap_config.backup;
         claim.lists_unknown_peer =
-            self.founding.configured_members.contains(&peer) && !self.ids.knows(peer);
+            self.bootstrap_config.configured_members.contains(&peer) && !self.ids.knows(peer);
         claim
     }
 

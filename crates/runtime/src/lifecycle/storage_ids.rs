@@ -43,7 +43,7 @@ pub(super) struct StorageIds {
     pub(super) own: Introduction,
     pub(super) epochs: Epochs,
     /// The cluster versions that this data directory requires.
-    pub(super) rules: ClusterVersions,
+    pub(super) versions: ClusterVersions,
     /// The node created a single-node cluster, and was not imported, forked or forcibly recovered.
     pub(super) created_cluster_alone: bool,
     /// The member that notified this node of its removal.
@@ -89,7 +89,7 @@ impl StorageIds {
             node,
             own: Introduction { storage_id: new_storage_id, newest: 0 },
             epochs: Epochs::default(),
-            rules: ClusterVersions::default(),
+            versions: ClusterVersions::default(),
             created_cluster_alone: false,
             removed_by: None,
             cluster: ClusterId::default(),
@@ -185,14 +185,14 @@ impl StorageIds {
     /// Stores higher cluster versions.
     pub(super) fn raise(
         &mut self,
-        rules: ClusterVersions,
+        versions: ClusterVersions,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
-        let raised = self.rules.max(rules);
-        if raised == self.rules {
+        let raised = self.versions.max(versions);
+        if raised == self.versions {
             return Ok(());
         }
-        self.rules = raised;
+        self.versions = raised;
         self.writes.revision += 1;
         self.store_changes(files)
     }
@@ -281,7 +281,7 @@ impl StorageIds {
 
     /// Fails unless a process that supports the cluster versions up to `known` may use the log.
     pub(super) fn check_version(&self, known: u32) -> Result<(), Error> {
-        let needed = self.rules.stated.max(self.rules.begun);
+        let needed = self.versions.stated.max(self.versions.begun);
         if needed > known { Err(Error::Rules { needed, known }) } else { Ok(()) }
     }
 

@@ -18,8 +18,8 @@ const THREE: NodeId = NodeId(3);
 struct Host {
     lifecycle: Lifecycle,
     files: MemoryFiles,
-    standing: ClusterIdentity,
-    founding: BootstrapConfig,
+    cluster_view: ClusterIdentity,
+    bootstrap_config: BootstrapConfig,
     peers: Option<Peers>,
     /// The actions that the test network records instead of executing.
     actions: Vec<Action>,
@@ -75,13 +75,13 @@ impl Network {
         host: u32,
         lifecycle: Lifecycle,
         files: MemoryFiles,
-        standing: ClusterIdentity,
+        cluster_view: ClusterIdentity,
     ) {
         let new = Host {
             lifecycle,
             files,
-            standing,
-            founding: BootstrapConfig::default(),
+            cluster_view,
+            bootstrap_config: BootstrapConfig::default(),
             peers: None,
             actions: Vec::new(),
         };
@@ -94,22 +94,22 @@ impl Network {
         (host, node): (u32, NodeId),
         settings: Settings,
         (mut files, newest): (MemoryFiles, u64),
-        standing: ClusterIdentity,
+        cluster_view: ClusterIdentity,
     ) -> Result<(), Error> {
         let mut lifecycle = self.lifecycle(settings);
         lifecycle.open(
             node,
             Token(newest),
-            standing.clone(),
+            cluster_view.clone(),
             BootstrapConfig::default(),
             &mut files,
         )?;
-        self.insert(host, lifecycle, files, standing);
+        self.insert(host, lifecycle, files, cluster_view);
         Ok(())
     }
 
-    fn start_member(&mut self, id: u32, settings: Settings, standing: ClusterIdentity) {
-        self.start((id, NodeId(id)), settings, (MemoryFiles::new(), 0), standing).unwrap();
+    fn start_member(&mut self, id: u32, settings: Settings, cluster_view: ClusterIdentity) {
+        self.start((id, NodeId(id)), settings, (MemoryFiles::new(), 0), cluster_view).unwrap();
     }
 
     /// Starts a node by name. Hosts 1 to 3 are the initial members.
@@ -126,13 +126,13 @@ impl Network {
         fork(&mut files, node, NonZeroU64::new(id).unwrap(), 7).unwrap();
 
         let mut lifecycle = self.lifecycle(Settings::new("test"));
-        let standing = member(&[host], Some(node));
+        let cluster_view = member(&[host], Some(node));
         lifecycle.look_for_cluster(names(host), Some(node), &mut files).unwrap();
         lifecycle
-            .open(node, Token(1), standing.clone(), BootstrapConfig::default(), &mut files)
+            .open(node, Token(1), cluster_view.clone(), BootstrapConfig::default(), &mut files)
             .unwrap();
-        lifecycle.observe(standing.clone(), BootstrapConfig::default(), None);
-        self.insert(host, lifecycle, files, standing);
+        lifecycle.observe(cluster_view.clone(), BootstrapConfig::default(), None);
+        self.insert(host, lifecycle, files, cluster_view);
         self.host(host).peers = logged(&[(host, host)], Some(node));
     }
 
@@ -189,7 +189,7 @@ impl Network {
         for host in self.hosts.values_mut() {
             host.lifecycle.tick(self.now, self.now);
             let peers = host.peers.clone();
-            host.lifecycle.observe(host.standing.clone(), host.founding.clone(), peers);
+            host.lifecycle.observe(host.cluster_view.clone(), host.bootstrap_config.clone(), peers);
             host.lifecycle.begin(&mut host.files).unwrap();
         }
     }
@@ -421,15 +421,16 @@ fn joiner_of_fork_rejects_original_cluster() {
     for (host, cluster_id, peers) in [(1, 6, &[3][..]), (2, 5, &[])] {
         let (node, mut files) = (NodeId(host), MemoryFiles::new());
         fork(&mut files, node, NonZeroU64::new(cluster_id).unwrap(), 0).unwrap();
-        let standing = member(&[1, 2], Some(node));
-        network.start((host, node), dialling(peers), (files, 1), standing).unwrap();
+        let cluster_view = member(&[1, 2], Some(node));
+        network.start((host, node), dialling(peers), (files, 1), cluster_view).unwrap();
     }
     network.start_member(3, dialling(&[]), ClusterIdentity::default());
     network.run(2);
     assert!(network.reaches(1, THREE));
 
     // The fork's log still has node 2's address in the original cluster.
-    network.host(3).standing = ClusterIdentity { was_member: false, ..member(&[1, 2], Some(ONE)) };
+    network.host(3).cluster_view =
+        ClusterIdentity { was_member: false, ..member(&[1, 2], Some(ONE)) };
     network.host(3).peers = logged(&[(1, 1), (2, 2)], Some(ONE));
     network.run(2);
 
@@ -448,7 +449,7 @@ fn joiner_does_not_store_unrelated_peer() {
         assert!(!network.host(host).lifecycle.identity.as_ref().unwrap().ids.knows(peer));
     }
 
-    network.host(1).standing = member(&[1, 3], Some(ONE));
+    network.host(1).cluster_view = member(&[1, 3], Some(ONE));
     network.run(2);
     assert!(network.reaches(3, ONE));
 }
@@ -481,8 +482,8 @@ fn moved_nodes_reconnect_without_leader() {
     for (host, node) in [(1, ONE), (12, TWO), (13, THREE)] {
         let files = network.stop(node.0);
         let settings = Settings { address: Some(address(host)), ..dialling(&[1]) };
-        let standing = member(&[1, 2, 3], None);
-        network.start((host, node), settings, (files, 0), standing).unwrap();
+        let cluster_view = member(&[1, 2, 3], None);
+        network.start((host, node), settings, (files, 0), cluster_view).unwrap();
         network.host(host).peers = logged(&[(1, 1), (2, 2), (3, 3)], None);
     }
     network.run(5);
@@ -619,12 +620,12 @@ fn elected_learner_joins_only_after_commit() {
     network.insert(4, lifecycle, files, follower);
     network.run(1);
 
-    network.host(4).standing = member(&[1, 4], Some(node));
+    network.host(4).cluster_view = member(&[1, 4], Some(node));
     network.host(4).peers = logged(&[(1, 1), (4, 4)], Some(node));
     network.run(2);
     assert!(!network.host(4).lifecycle.has_joined());
 
-    network.host(4).standing.commit += 1;
+    network.host(4).cluster_view.commit += 1;
     network.run(2);
     assert!(network.host(4).lifecycle.has_joined());
 }

@@ -44,16 +44,16 @@ fn peer_is_accepted_once_id_is_durable() {
 fn indirectly_reached_members_are_not_awaited() {
     let mut identity = open(2, &mut MemoryFiles::new()).unwrap();
     let members = [1, 2, 3].map(NodeId).to_vec();
-    let standing = ClusterIdentity { members, ..ClusterIdentity::default() };
-    identity.observe(standing.clone(), BootstrapConfig::default());
-    let claim = |has_begun| Claim::new(&standing, has_begun, 0, NodeId(2));
+    let cluster_view = ClusterIdentity { members, ..ClusterIdentity::default() };
+    identity.observe(cluster_view.clone(), BootstrapConfig::default());
+    let claim = |has_begun| Claim::new(&cluster_view, has_begun, 0, NodeId(2));
 
     // After this greeting, node 3 connects to node 1 only.
     identity.mark_reached(NodeId(1), Some(&claim(false)));
     assert!(identity.handle_heartbeat(NodeId(1), &claim(false)));
     assert_eq!(identity.unreached(), [NodeId(3)]);
     assert!(
-        !identity.handle_heartbeat(NodeId(1), &Claim::new(&standing, true, 9, NodeId(2))),
+        !identity.handle_heartbeat(NodeId(1), &Claim::new(&cluster_view, true, 9, NodeId(2))),
         "peer restores a different backup"
     );
     assert!(identity.handle_heartbeat(NodeId(1), &claim(true)));
@@ -63,7 +63,7 @@ fn indirectly_reached_members_are_not_awaited() {
 #[test]
 fn joiner_adopts_id_from_earlier_heartbeat() {
     let mut joiner = with_known_peer(&mut MemoryFiles::new());
-    let standing = ClusterIdentity {
+    let cluster_view = ClusterIdentity {
         members: vec![NodeId(1), PEER],
         is_founded: true,
         was_member: true,
@@ -74,11 +74,11 @@ fn joiner_adopts_id_from_earlier_heartbeat() {
 
     // The leader has stored the ID after the handshake, and before its first append arrives.
     let identity = Some(Reported { id: ClusterId { random: 9, origin: 0 }, is_storing: false });
-    let claim = Claim { identity, ..Claim::new(&standing, true, 0, NodeId(1)) };
+    let claim = Claim { identity, ..Claim::new(&cluster_view, true, 0, NodeId(1)) };
     assert!(joiner.handle_heartbeat(PEER, &claim));
     assert_eq!(joiner.ids.cluster().random, 0);
 
-    joiner.observe(standing, BootstrapConfig::default());
+    joiner.observe(cluster_view, BootstrapConfig::default());
     assert_eq!(joiner.ids.cluster().random, 9);
 }
 
@@ -126,7 +126,7 @@ fn recovered_and_removed_fixtures_still_decode() {
     let serving = open(1, include_bytes!("../../../tests/data/identity-went-on.bin")).unwrap();
     for Identity { ids, .. } in [&recovered, &serving] {
         assert!(others.iter().all(|&peer| ids.is_excluded(peer)));
-        assert_eq!(ids.rules, transport::environment::ClusterVersions { stated: 3, begun: 3 });
+        assert_eq!(ids.versions, transport::environment::ClusterVersions { stated: 3, begun: 3 });
     }
     assert!(recovered.ids.newly_excluded().eq(others), "excluded peers must be awaited");
     assert!(serving.ids.newly_excluded().eq([]));
@@ -178,15 +178,15 @@ fn original_cluster_cannot_stop_fork() {
     assert_eq!(reject(&mut copy), Response::Foreign);
 }
 
-fn standing(members: &[u32], is_founded: bool) -> ClusterIdentity {
+fn cluster_view(members: &[u32], is_founded: bool) -> ClusterIdentity {
     let members = members.iter().copied().map(NodeId).collect();
     ClusterIdentity { members, is_founded, was_member: true, ..ClusterIdentity::default() }
 }
 
 /// The greeting of a peer that has never connected to node 1.
-fn first_greeting(standing: &ClusterIdentity) -> Credentials {
+fn first_greeting(cluster_view: &ClusterIdentity) -> Credentials {
     Credentials {
-        claim: Some(Claim::new(standing, true, 0, NodeId(1))),
+        claim: Some(Claim::new(cluster_view, true, 0, NodeId(1))),
         proof: Some(Proof { known_storage_id: 0, nonce: 0 }),
         ..credentials(7, 0)
     }
@@ -197,8 +197,8 @@ fn unknown_empty_voter_is_rejected() {
     let mut files = MemoryFiles::new();
     fork(&mut files, NodeId(1), NonZeroU64::MAX, 2).unwrap();
     let mut member = open(1, &mut files).unwrap();
-    member.observe(standing(&[1, 2, 3], true), BootstrapConfig::default());
-    let empty = first_greeting(&standing(&[1, 2], false));
+    member.observe(cluster_view(&[1, 2, 3], true), BootstrapConfig::default());
+    let empty = first_greeting(&cluster_view(&[1, 2], false));
     assert_eq!(greet(&mut member.clone(), &empty), Response::Later, "a learner may be empty");
 
     member.voters = vec![PEER];
@@ -209,23 +209,26 @@ fn unknown_empty_voter_is_rejected() {
 #[test]
 fn member_does_not_store_caller_that_expects_other_storage() {
     let mut single = open(1, &mut MemoryFiles::new()).unwrap();
-    single.observe(standing(&[1], true), BootstrapConfig::default());
+    single.observe(cluster_view(&[1], true), BootstrapConfig::default());
     let proof = Some(Proof { known_storage_id: 99, nonce: 0 });
-    greet(&mut single, &Credentials { proof, ..first_greeting(&standing(&[1, 2, 3], true)) });
+    greet(&mut single, &Credentials { proof, ..first_greeting(&cluster_view(&[1, 2, 3], true)) });
     assert!(!single.ids.knows(PEER));
 }
 
 #[test]
 fn caller_with_different_members_is_not_stored() {
     let mut new = open(1, &mut MemoryFiles::new()).unwrap();
-    new.observe(standing(&[1, 2], false), BootstrapConfig::default());
-    assert_eq!(greet(&mut new, &first_greeting(&standing(&[1, 2, 3], true))), Response::Welcome);
+    new.observe(cluster_view(&[1, 2], false), BootstrapConfig::default());
+    assert_eq!(
+        greet(&mut new, &first_greeting(&cluster_view(&[1, 2, 3], true))),
+        Response::Welcome
+    );
     assert!(!new.ids.knows(PEER));
 }
 
 #[test]
 fn stored_peer_is_still_awaited() {
     let mut new = with_known_peer(&mut MemoryFiles::new());
-    new.observe(standing(&[1, 2], false), BootstrapConfig::default());
+    new.observe(cluster_view(&[1, 2], false), BootstrapConfig::default());
     assert_eq!(new.unreached(), [PEER]);
 }

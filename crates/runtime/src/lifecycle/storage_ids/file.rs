@@ -31,17 +31,28 @@ const EXCLUDED: u64 = u64::MAX;
 /// The variant index is the format number, so new formats must be appended.
 #[derive(Deserialize, Serialize)]
 enum Stored {
-    First { own: u64, peers: Vec<(NodeId, u64, u64)> },
-    WithRules { own: u64, peers: Vec<(NodeId, u64, u64)>, rules: ClusterVersions },
+    First {
+        own: u64,
+        peers: Vec<(NodeId, u64, u64)>,
+    },
+    #[serde(rename = "WithRules")]
+    WithVersions {
+        own: u64,
+        peers: Vec<(NodeId, u64, u64)>,
+        #[serde(rename = "rules")]
+        versions: ClusterVersions,
+    },
     WithEpochs(Content),
-    FoundedAlone(Content),
+    #[serde(rename = "FoundedAlone")]
+    CreatedAlone(Content),
 }
 
 #[derive(Default, Deserialize, Serialize)]
 struct Content {
     own: u64,
     peers: Vec<(NodeId, u64, Mark)>,
-    rules: ClusterVersions,
+    #[serde(rename = "rules")]
+    versions: ClusterVersions,
     cluster: ClusterId,
     epochs: Epochs,
 }
@@ -53,17 +64,19 @@ impl StorageIds {
             offset: 0,
             reason: error.to_string(),
         })?;
-        self.created_cluster_alone = matches!(stored, Stored::FoundedAlone(_));
+        self.created_cluster_alone = matches!(stored, Stored::CreatedAlone(_));
         let content = match stored {
             Stored::First { own, peers } => {
                 Content::without_epochs(own, peers, ClusterVersions::default())
             }
-            Stored::WithRules { own, peers, rules } => Content::without_epochs(own, peers, rules),
-            Stored::WithEpochs(content) | Stored::FoundedAlone(content) => content,
+            Stored::WithVersions { own, peers, versions } => {
+                Content::without_epochs(own, peers, versions)
+            }
+            Stored::WithEpochs(content) | Stored::CreatedAlone(content) => content,
         };
 
         self.own.storage_id = content.own;
-        self.rules = content.rules;
+        self.versions = content.versions;
         self.cluster = content.cluster;
         self.epochs = content.epochs;
         for (id, number, mark) in content.peers {
@@ -84,12 +97,12 @@ impl StorageIds {
         let content = Content {
             own: self.own.storage_id,
             peers,
-            rules: self.rules,
+            versions: self.versions,
             cluster: self.cluster,
             epochs: self.epochs.clone(),
         };
         let stored = match self.created_cluster_alone {
-            true => Stored::FoundedAlone(content),
+            true => Stored::CreatedAlone(content),
             false => Stored::WithEpochs(content),
         };
 
@@ -100,9 +113,9 @@ impl StorageIds {
 }
 
 impl Content {
-    fn without_epochs(own: u64, peers: Vec<(NodeId, u64, u64)>, rules: ClusterVersions) -> Self {
+    fn without_epochs(own: u64, peers: Vec<(NodeId, u64, u64)>, versions: ClusterVersions) -> Self {
         let with_mark = |(id, storage_id, token)| (id, storage_id, Mark { token, epoch: 0 });
-        Self { own, peers: peers.into_iter().map(with_mark).collect(), rules, ..Self::default() }
+        Self { own, peers: peers.into_iter().map(with_mark).collect(), versions, ..Self::default() }
     }
 }
 

@@ -11,13 +11,15 @@ impl Network {
     fn start_new(&mut self, id: u32, backup: u64) {
         let is_running = self.hosts.contains_key(&address(id));
         let mut files = if is_running { self.stop(id) } else { MemoryFiles::new() };
-        let mut founding = BootstrapConfig::default();
-        founding.backup = backup;
+        let mut bootstrap_config = BootstrapConfig::default();
+        bootstrap_config.backup = backup;
 
         let mut lifecycle = self.lifecycle(dialling(&[1, 2, 3]));
-        lifecycle.open(NodeId(id), Token::NONE, new(), founding.clone(), &mut files).unwrap();
+        lifecycle
+            .open(NodeId(id), Token::NONE, new(), bootstrap_config.clone(), &mut files)
+            .unwrap();
         self.insert(id, lifecycle, files, new());
-        self.host(id).founding = founding;
+        self.host(id).bootstrap_config = bootstrap_config;
     }
 
     fn start_with_list(&mut self, host: u32, list: &[u32], settings: Settings) {
@@ -99,7 +101,7 @@ fn overtaken_rejection(members: &[u32], prepare: fn(&mut Identity)) -> Network {
     network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
     let (source, rejection) = network.hold_rejection();
 
-    network.host(1).standing = member(members, Some(ONE));
+    network.host(1).cluster_view = member(members, Some(ONE));
     prepare(network.host(1).lifecycle.identity.as_mut().unwrap());
     network.tick();
     network.execute(source, rejection);
@@ -153,9 +155,9 @@ fn lost_disk(origin: u64, backup: u64, may_lose_disks: bool) -> Network {
     network.stop(2);
 
     let settings = Settings { may_lose_disks, ..dialling(&[]) };
-    let standing = ClusterIdentity { members: vec![ONE, TWO], ..new() };
-    network.start((1, ONE), settings, (MemoryFiles::new(), 0), standing).unwrap();
-    network.host(1).founding.backup = backup;
+    let cluster_view = ClusterIdentity { members: vec![ONE, TWO], ..new() };
+    network.start((1, ONE), settings, (MemoryFiles::new(), 0), cluster_view).unwrap();
+    network.host(1).bootstrap_config.backup = backup;
     network
 }
 
@@ -190,7 +192,7 @@ fn unconfirmed_lost_disk_delays_restore() {
 #[test]
 fn unconfirmed_lost_disk_delays_election() {
     let mut network = lost_disk(0, 0, false);
-    network.host(1).founding.waits_for_all = false;
+    network.host(1).bootstrap_config.waits_for_all = false;
     network.hold_rejection();
     network.stop(3);
     network.run(4);
@@ -203,7 +205,7 @@ fn unconfirmed_lost_disk_delays_election() {
 #[test]
 fn empty_follower_adopts_origin_immediately() {
     let mut network = created_cluster(BACKUP_A);
-    network.host(3).standing = member(&[1, 2, 3], Some(THREE));
+    network.host(3).cluster_view = member(&[1, 2, 3], Some(THREE));
     network.start_new(1, 0);
     network.run(2);
 
@@ -219,9 +221,9 @@ fn logs_of_different_backups_never_link() {
 
     // Start without a link, as in a bootstrap by name. The origin is durable before the first
     // record.
-    let Host { lifecycle, founding, files, .. } = network.host(1);
-    founding.waits_for_all = false;
-    lifecycle.observe(new(), founding.clone(), None);
+    let Host { lifecycle, bootstrap_config, files, .. } = network.host(1);
+    bootstrap_config.waits_for_all = false;
+    lifecycle.observe(new(), bootstrap_config.clone(), None);
     assert_eq!(lifecycle.begin(files), Ok(true));
     let files = files.clone();
     network.stop(1);
@@ -346,11 +348,11 @@ fn expanded_cluster_warns_without_configured_id() {
     for (settings, warns) in [(dialling(&[]), true), (configured, false), (dialling(&[2]), true)] {
         let mut network = Network::default();
         network.start_member(1, settings, member(&[1], Some(ONE)));
-        network.host(1).founding.configured_members = vec![ONE];
+        network.host(1).bootstrap_config.configured_members = vec![ONE];
         network.run(1);
         assert_eq!(network.host(1).actions, []);
 
-        network.host(1).standing = member(&[1, 2], Some(ONE));
+        network.host(1).cluster_view = member(&[1, 2], Some(ONE));
         network.run(1);
         assert_eq!(network.has_warned(1, "cluster-id-unstated"), warns);
 

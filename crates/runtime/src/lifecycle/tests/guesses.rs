@@ -107,7 +107,7 @@ fn guess_triggers_warning_on_second_cluster() {
 
     let empty = ClusterIdentity { members: vec![ONE], ..ClusterIdentity::default() };
     network.start((6, ONE), dialling(&[]), (MemoryFiles::new(), 0), empty).unwrap();
-    network.host(6).standing = member(&[1], Some(ONE));
+    network.host(6).cluster_view = member(&[1], Some(ONE));
     network.run(4);
 
     assert!(network.has_warned(6, "foreign-cluster"));
