@@ -16,10 +16,12 @@
 //! The environment calls [`tick`](Lifecycle::tick) before every input, and drains
 //! [`next_action`](Lifecycle::next_action) after it.
 
+mod claim;
 mod clocks;
 mod cluster_id;
 mod conflicts;
 mod connections;
+mod decision;
 mod dialling;
 mod discovery;
 mod duplicates;
@@ -30,6 +32,8 @@ mod hello;
 mod identity;
 mod log_end;
 mod storage_ids;
+mod suspicions;
+mod zero_as_none;
 
 pub use cluster_id::Origin;
 pub(crate) use cluster_id::differ;
@@ -242,11 +246,12 @@ impl Lifecycle {
         // A joining node has not stored a cluster ID yet, so it expects the ID of the cluster that
         // admitted it.
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
-        identity.expected_cluster = identity.expected_cluster.or(admitting);
+        identity.expect_cluster(admitting);
         if let Some(discovery) = &mut self.discovery {
             // A backup that was configured after the cluster was created is not its origin.
-            let began_empty = Origin::decode(identity.ids.cluster().origin) == Origin::Empty;
-            discovery.machine.origin = if began_empty { 0 } else { identity.required_backup() };
+            let began_empty = Origin::of(identity.ids.cluster().origin) == Origin::Empty;
+            discovery.machine.origin =
+                if began_empty { 0 } else { zero_as_none::encode(identity.required_backup()) };
         }
 
         self.links.configure(&self.settings.peers);
@@ -274,8 +279,7 @@ impl Lifecycle {
         identity.observe(cluster_view, bootstrap_config);
 
         if self.links.reported != peers {
-            let members = peers.iter().flat_map(|peers| &peers.members);
-            identity.voters = members.filter(|it| it.is_voter).map(|it| it.id).collect();
+            identity.observe_peers(peers.as_ref());
             self.links.reported = peers;
             self.share_peers();
             self.reconcile_links();
@@ -367,7 +371,7 @@ impl Lifecycle {
             if let Error::Removed { peer, .. } = error {
                 identity.ids.mark_removed(*peer);
             }
-            if let Some(verdict) = identity.verdict(error, self.links.reported.is_some()) {
+            if let Some(verdict) = identity.verdict(error, self.links.reported.as_ref()) {
                 let _ = verdict.store(files);
             }
         }
@@ -415,7 +419,7 @@ impl Lifecycle {
             self.links.deadline(),
             self.identity.as_ref().and_then(|identity| identity.ids.deadline()),
             self.discovery.as_ref().and_then(Discovery::deadline),
-            loss.map(|(_, until)| until),
+            loss.map(|report| report.until),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -502,7 +506,7 @@ impl Lifecycle {
         // failed since.
         let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unreached() };
         if awaited.is_empty() {
-            awaited.extend(identity.unconfirmed_loss(self.now).map(|(peer, _)| peer));
+            awaited.extend(identity.unconfirmed_loss(self.now).map(|report| report.caller));
         }
 
         if self.now < *since + EXCLUDED_PEERS_TIMEOUT {
@@ -518,13 +522,14 @@ impl Lifecycle {
     /// The durable ID of the cluster.
     #[must_use]
     pub fn cluster_id(&self) -> Option<NonZeroU64> {
-        NonZeroU64::new(self.identity.as_ref()?.ids.reported_cluster().id.random)
+        self.identity.as_ref()?.ids.reported_cluster().id.random
     }
 
     /// The encoded [`Origin`] of the cluster.
     #[must_use]
     pub fn origin(&self) -> u64 {
-        self.identity.as_ref().map_or(0, |identity| identity.ids.cluster().origin)
+        let origin = self.identity.as_ref().and_then(|identity| identity.ids.cluster().origin);
+        zero_as_none::encode(origin)
     }
 
     /// The ID and the initial membership that the bootstrap by name has found and stored.

@@ -21,10 +21,14 @@
 //! one. A later leader needs the same report from this leader, which by then has either generated
 //! its ID or never will.
 
+use std::num::NonZeroU64;
+
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
 use transport::environment::ClusterIdentity;
 use transport::sorted::SortedMap;
+
+use super::zero_as_none::{self, at_least_one};
 
 /// The initial state of a cluster. It is the same on all members.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq, Serialize)]
@@ -47,25 +51,39 @@ pub(super) struct Leadership {
     pub(super) leader: NodeId,
 }
 
-/// The identity of a cluster. A field is 0 if its value is unknown.
+/// A node, and the leader that it follows or is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Participant {
+    pub(super) node: NodeId,
+    /// `None` while it knows no leader with a quorum.
+    pub(super) leadership: Option<Leadership>,
+}
+
+/// The identity of a cluster, as far as one node knows it.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct ClusterId {
-    pub(super) random: u64,
-    /// An encoded [`Origin`].
-    pub(super) origin: u64,
+    /// The random ID, which operators know as the cluster ID. Only a fork replaces it.
+    #[serde(with = "zero_as_none")]
+    pub(super) random: Option<NonZeroU64>,
+    /// The checksum of the initial members, or the fingerprint of a backup. [`Origin::of`] tells
+    /// which.
+    #[serde(with = "zero_as_none")]
+    pub(super) origin: Option<NonZeroU64>,
 }
 
 /// The cluster identity as reported to peers.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Reported {
     pub(super) id: ClusterId,
-    /// The node has a random ID that is not durable yet, and does not report it.
+    /// The node has a random ID that is not durable yet, and does not report it. A leader must not
+    /// count it as a node without an ID (rule 1).
     pub(super) is_storing: bool,
 }
 
 /// The state of the agreement at one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Agreement {
+    /// The values that this node has generated or adopted. They may not be durable yet.
     pub(super) id: ClusterId,
     /// For each peer, the newest term in which it had no random ID.
     peers_without_id: SortedMap<NodeId, Leadership>,
@@ -81,6 +99,11 @@ impl Origin {
             _ => Self::Backup(origin),
         }
     }
+
+    /// Classifies the origin of a [`ClusterId`].
+    pub(super) const fn of(origin: Option<NonZeroU64>) -> Self {
+        Self::decode(zero_as_none::encode(origin))
+    }
 }
 
 impl Leadership {
@@ -91,20 +114,29 @@ impl Leadership {
 
 impl ClusterId {
     /// Whether any field is known on both sides and differs.
-    pub(super) const fn contradicts(&self, other: &Self) -> bool {
-        differ(self.random, other.random) || differ(self.origin, other.origin)
+    pub(super) fn contradicts(&self, other: &Self) -> bool {
+        disagree(self.random, other.random) || disagree(self.origin, other.origin)
     }
 
     /// Whether any field is known on both sides and is equal.
-    pub(super) const fn confirms(&self, other: &Self) -> bool {
-        self.random != 0 && self.random == other.random
-            || self.origin != 0 && self.origin == other.origin
+    pub(super) fn confirms(&self, other: &Self) -> bool {
+        agree(self.random, other.random) || agree(self.origin, other.origin)
     }
 }
 
+/// Whether both values are known, and are equal.
+pub(super) fn agree(left: Option<NonZeroU64>, right: Option<NonZeroU64>) -> bool {
+    left.is_some() && left == right
+}
+
 /// Whether both values are known, and differ.
-pub(crate) const fn differ(left: u64, right: u64) -> bool {
-    left != 0 && right != 0 && left != right
+pub(super) fn disagree(left: Option<NonZeroU64>, right: Option<NonZeroU64>) -> bool {
+    left.is_some() && right.is_some() && left != right
+}
+
+/// [`disagree`] for the values of the bootstrap by name, which encodes an unknown one as 0.
+pub(crate) fn differ(left: u64, right: u64) -> bool {
+    disagree(NonZeroU64::new(left), NonZeroU64::new(right))
 }
 
 /// A checksum of a list of members.
@@ -128,43 +160,43 @@ impl Agreement {
         random: impl FnOnce() -> u64,
     ) {
         if !initial_members.is_empty() {
-            self.id.origin = checksum(initial_members).max(1);
+            self.id.origin = Some(at_least_one(checksum(initial_members)));
         }
 
-        let leads = |it: &Leadership| it.leader == node && cluster_view.commit > 0;
-        let leadership = Leadership::of(cluster_view).filter(leads);
-        if leadership.is_none() || self.id.random != 0 {
+        let Some(leadership) = Leadership::of(cluster_view) else { return };
+        let may_generate = leadership.leader == node && cluster_view.commit > 0;
+        if !may_generate || self.id.random.is_some() {
             return;
         }
 
-        let lacks =
-            |it: &NodeId| *it == node || self.peers_without_id.get(it) == leadership.as_ref();
-        if cluster_view.members.iter().all(lacks) {
-            self.id.random = random().max(1);
+        // Only reports of this term count. A member that had no ID in an earlier term may have
+        // received one from another leader since, and the cluster would get two.
+        let lacks_id = |member: &NodeId| {
+            *member == node || self.peers_without_id.get(member) == Some(&leadership)
+        };
+        if cluster_view.members.iter().all(lacks_id) {
+            self.id.random = Some(at_least_one(random()));
         }
     }
 
-    /// Handles the report of a connected peer. Each node ID is paired with that node's current
-    /// leader.
+    /// Adopts the values that a connected peer reports and this node lacks, if rule 2 allows it.
     pub(super) fn handle_report(
         &mut self,
-        (node, own): (NodeId, Option<Leadership>),
-        (peer, theirs): (NodeId, Option<Leadership>),
+        own: Participant,
+        peer: Participant,
         reported: &Reported,
     ) {
-        let is_between = |it: &Leadership| it.leader == node || it.leader == peer;
-        let Some(leadership) = own.filter(|_| own == theirs).filter(is_between) else {
+        let Some(leadership) = own.leadership else { return };
+        let includes_leader = leadership.leader == own.node || leadership.leader == peer.node;
+        if peer.leadership != Some(leadership) || !includes_leader {
             return;
-        };
+        }
 
-        if self.id.origin == 0 {
-            self.id.origin = reported.id.origin;
-        }
-        if self.id.random == 0 {
-            self.id.random = reported.id.random;
-        }
-        if self.id.random == 0 && !reported.is_storing {
-            self.peers_without_id.insert(peer, leadership);
+        self.id.origin = self.id.origin.or(reported.id.origin);
+        self.id.random = self.id.random.or(reported.id.random);
+
+        if self.id.random.is_none() && !reported.is_storing {
+            self.peers_without_id.insert(peer.node, leadership);
         }
     }
 }
@@ -214,24 +246,30 @@ mod tests {
                     _ => {
                         let next = choices.choose(in_flight.len() as u64) as usize;
                         let (peer, theirs, reported) = in_flight.swap_remove(next);
-                        let leadership_of = |(term, leader)| Some(Leadership { term, leader });
+                        let participant = |node, (term, leader)| Participant {
+                            node,
+                            leadership: Some(Leadership { term, leader }),
+                        };
                         agreement.handle_report(
-                            (members[index], leadership_of(*view)),
-                            (peer, leadership_of(theirs)),
+                            participant(members[index], *view),
+                            participant(peer, theirs),
                             &reported,
                         );
                     }
                 }
             }
 
-            let ids: BTreeSet<u64> = nodes.iter().map(|(it, _)| it.id.random).collect();
-            assert_eq!((generated, ids), (1, BTreeSet::from([1])), "seed {seed}");
+            let ids: BTreeSet<_> = nodes.iter().map(|(agreement, _)| agreement.id.random).collect();
+            assert_eq!((generated, ids), (1, BTreeSet::from([NonZeroU64::new(1)])), "seed {seed}");
         }
     }
 
     #[test]
     fn unknown_value_matches_any() {
-        let id = |random, origin| ClusterId { random, origin };
+        let id = |random, origin| ClusterId {
+            random: NonZeroU64::new(random),
+            origin: NonZeroU64::new(origin),
+        };
         assert!(id(1, 5).contradicts(&id(2, 5)) && id(0, 5).contradicts(&id(1, 6)));
         assert!(!id(1, 0).contradicts(&id(0, 5)) && !id(1, 0).confirms(&id(0, 5)));
     }

@@ -47,11 +47,9 @@
 
 use std::cmp::Ordering;
 
-use serde::{Deserialize, Serialize};
 use transport::NodeId;
-use transport::environment::ClusterIdentity;
 
-use super::cluster_id::{Leadership, Origin, Reported, checksum, differ};
+use super::claim::{Claim, Exclusion, Stage};
 use super::hello::Response;
 
 /// This node and a peer, from this node's point of view.
@@ -65,71 +63,23 @@ pub(super) struct Pair {
     pub(super) storage: Storage,
 }
 
-/// A node's view of the cluster, as it reports it to one peer.
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) struct Claim {
-    pub(super) stage: Stage,
-    /// The cluster ID that the process keeps in its log, or 0 for none.
-    pub(super) cluster: u64,
-    /// A checksum of the list of members, and of the backup that a new node restores.
-    pub(super) list: u64,
-    pub(super) commit: u64,
-    /// The leader that a quorum follows.
-    pub(super) leadership: Option<Leadership>,
-    /// Whether its members include the peer.
-    pub(super) has_peer: bool,
-    /// Whether it is the only member.
-    pub(super) is_alone: bool,
-    /// Whether its forced recovery has excluded the peer.
-    pub(super) exclusion: Option<Exclusion>,
-    /// Sent separately since link version 5. `None` on older links.
-    #[serde(skip)]
-    pub(super) identity: Option<Reported>,
-    /// Whether it dialled the peer and expects a different storage ID. Sent since link version 6.
-    #[serde(skip)]
-    pub(super) expects_other_storage: bool,
-    /// Whether its configuration lists the peer, which it has never seen. Not transmitted.
-    #[serde(skip)]
-    pub(super) lists_unknown_peer: bool,
-    /// Whether it has seen the peer's storage ID before. Not transmitted.
-    #[serde(skip)]
-    pub(super) knows_storage: bool,
-    /// Whether it created a single-node cluster, and is still the only member. Not transmitted.
-    #[serde(skip)]
-    pub(super) is_sole_creator: bool,
-    /// The backup that it has loaded but not yet stored, or 0. Not transmitted.
-    #[serde(skip)]
-    pub(super) backup: u64,
-}
-
-#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) enum Stage {
-    #[default]
-    Silent,
-    New,
-    Begun,
-    Member,
-}
-
-/// The progress of a node since its forced recovery has excluded a peer.
-#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) enum Exclusion {
-    BeforeClients,
-    ServedClients,
-}
-
 /// How a peer's data directory compares with the one recorded for it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Storage {
+    /// It has every record that this node knows of, or there is nothing to compare it with.
     Intact,
+    /// It has another storage ID.
     Replaced,
+    /// It has the recorded storage ID, but has lost a record.
     RolledBack,
 }
 
-/// A contradiction between two nodes, and why each of them exits, if it does.
+/// A contradiction between two nodes, which prevents a link. By default, neither exits.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Conflict {
+    /// Why this node exits, in the form of the rejection that the peer would send.
     pub(super) own_exit: Option<Response>,
+    /// The rejection that makes the peer exit.
     pub(super) peer_exit: Option<Response>,
     /// They belong to different clusters.
     pub(super) is_foreign: bool,
@@ -139,8 +89,11 @@ pub(super) struct Conflict {
 /// weakest first.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Evidence {
+    /// The node was excluded, and has no quorum.
     None,
+    /// The node has excluded the other one, but has not served clients since.
     Recovered,
+    /// The node has excluded the other one, and may have acknowledged writes since.
     RecoveredAndServed,
     /// The node has a quorum, and is not merely a single recovered node.
     HasQuorum,
@@ -183,6 +136,7 @@ impl Pair {
         if is_foreign {
             return Some(self.between_clusters());
         }
+
         match storage {
             Storage::Replaced => Some(self.after_loss(Response::OtherStorage)),
             Storage::RolledBack => Some(self.after_loss(Response::RolledBack)),
@@ -190,13 +144,14 @@ impl Pair {
         }
     }
 
+    /// Resolves the case in which a forced recovery of one node has excluded the other.
     fn after_exclusion(&self) -> Conflict {
         let cause = |claim: &Claim| match claim.exclusion {
             Some(_) => Response::OtherSurvivor,
             None => Response::Excluded,
         };
 
-        let order = match (self.own.evidence(), self.peer.evidence()) {
+        let order = match (Evidence::of(&self.own), Evidence::of(&self.peer)) {
             // Both sides have acknowledged writes, and no healthy quorum exits.
             (Evidence::HasQuorum, Evidence::HasQuorum) => Ordering::Equal,
             // Both may have writes that the other one lacks, so only an operator can choose.
@@ -208,6 +163,7 @@ impl Pair {
             (Evidence::Recovered, Evidence::Recovered) => self.peer_id.cmp(&self.own_id),
             (own, peer) => own.cmp(&peer),
         };
+
         match order {
             Ordering::Less => Conflict::own(cause(&self.own)),
             Ordering::Greater => Conflict::peer(cause(&self.peer)),
@@ -239,12 +195,16 @@ impl Pair {
             (true, false) => Conflict::peer(cause),
             // A single member always has a quorum, so that is no evidence for its history.
             (false, true) if is_old_copy && self.peer.is_alone => Conflict::peer(cause),
+            // The peer's quorum continues without the lost records, of which this node may have
+            // the last copy.
             (false, true) => Conflict::own(Response::OtherHistory),
+            // The quorums do not decide, so only a proven rollback does.
             (false, false) | (true, true) if is_old_copy => Conflict::peer(cause),
             (false, false) | (true, true) => Conflict::default(),
         }
     }
 
+    /// Compares the memberships of two nodes whose clusters and data directories do not conflict.
     fn between_memberships(&self) -> Option<Conflict> {
         let Self { own, peer, .. } = self;
         match (own.stage, peer.stage) {
@@ -291,149 +251,47 @@ impl Pair {
         are_members && is_same_cluster && !has_other_conflict && own.has_removed(peer)
     }
 
+    /// Whether both nodes follow the same leader in the same term, and so share one quorum.
     fn share_leader(&self) -> bool {
         self.own.has_quorum() && self.own.leadership == self.peer.leadership
     }
 }
 
 impl Conflict {
+    /// A conflict in which only this node exits.
     const fn own(cause: Response) -> Self {
         Self { own_exit: Some(cause), peer_exit: None, is_foreign: false }
     }
 
+    /// A conflict in which only the peer exits.
     const fn peer(cause: Response) -> Self {
         Self { own_exit: None, peer_exit: Some(cause), is_foreign: false }
     }
 }
 
-impl Claim {
-    pub(super) fn new(
-        cluster_view: &ClusterIdentity,
-        has_begun: bool,
-        origin: u64,
-        peer: NodeId,
-    ) -> Self {
-        let ClusterIdentity { members, is_founded, was_member, .. } = cluster_view;
-        let stage = if members.is_empty() || *is_founded && !was_member {
-            Stage::Silent
-        } else if *is_founded {
-            Stage::Member
-        } else if has_begun {
-            Stage::Begun
-        } else {
-            Stage::New
-        };
-
-        Self {
-            stage,
-            cluster: cluster_view.cluster,
-            list: checksum(members) ^ origin,
-            commit: cluster_view.commit,
-            leadership: Leadership::of(cluster_view),
-            has_peer: members.contains(&peer),
-            is_alone: members.len() == 1,
-            ..Self::default()
+impl Evidence {
+    const fn of(claim: &Claim) -> Self {
+        // A forced recovery leaves a single member, which always has a quorum.
+        let is_recovered_alone = claim.is_alone && claim.exclusion.is_some();
+        if claim.has_quorum() && !is_recovered_alone {
+            return Self::HasQuorum;
         }
-    }
 
-    /// Whether a link to this node ends the wait for the other initial members. It does if this
-    /// node is already a member, or has reached all of them.
-    pub(super) const fn vouches_for(&self, own: &Self) -> bool {
-        match self.stage {
-            Stage::Member => self.has_peer,
-            Stage::Begun => self.list == own.list,
-            Stage::Silent | Stage::New => false,
-        }
-    }
-
-    /// Whether it has a list of members and no log.
-    pub(super) const fn is_new(&self) -> bool {
-        matches!(self.stage, Stage::New | Stage::Begun)
-    }
-
-    pub(super) const fn has_quorum(&self) -> bool {
-        self.leadership.is_some()
-    }
-
-    /// Whether this node, which has no log, would get the same initial state as a member.
-    fn fits_origin_of(&self, member: &Self) -> bool {
-        let origin = Origin::decode(member.identity.map_or(0, |it| it.id.origin));
-        match (self.backup, origin) {
-            // Until a majority has the backup, the empty nodes could elect a leader that lacks it.
-            (0, Origin::Backup(_)) => member.has_quorum(),
-            (0, _) => true,
-            // An earlier release reports only its configured backup.
-            (_, Origin::Unknown) => self.list == member.list,
-            (backup, origin) => origin == Origin::Backup(backup),
-        }
-    }
-
-    /// Whether this node is waiting to be added, with no evidence that `other` is in its cluster.
-    pub(super) fn is_unknown_joiner(&self, other: &Self) -> bool {
-        let is_joiner = self.stage == Stage::Silent && self.identity.is_some();
-        let is_added = other.stage == Stage::Member && other.has_peer;
-        is_joiner && other.stage != Stage::Silent && !is_added && !self.shares_id(other)
-    }
-
-    /// Whether this node's committed membership lacks the other node, and is at least as new.
-    const fn has_removed(&self, other: &Self) -> bool {
-        self.has_quorum() && self.commit > 0 && self.commit >= other.commit && !self.has_peer
-    }
-
-    /// Whether the two nodes are known to belong to different clusters.
-    fn is_foreign(&self, other: &Self) -> bool {
-        if differ(self.cluster, other.cluster) {
-            return true;
-        }
-        let Some((own, theirs)) = self.identity.zip(other.identity) else { return false };
-        if own.id.contradicts(&theirs.id) {
-            return true;
-        }
-        !self.is_related(other) && (self.is_unknown_single(other) || other.is_unknown_single(self))
-    }
-
-    /// Whether this is a single node that does not know its initial members, because an earlier
-    /// release has compacted its first entry. A former peer would have reported the origin to it.
-    fn is_unknown_single(&self, other: &Self) -> bool {
-        let knows_initial = |it: &Self| it.identity.is_some_and(|it| it.id.origin != 0);
-        let are_members = self.stage == Stage::Member && other.stage == Stage::Member;
-        let is_separate = self.is_alone && !self.has_peer && self.leadership != other.leadership;
-        are_members && is_separate && !knows_initial(self) && knows_initial(other)
-    }
-
-    /// Whether the two nodes have the same cluster ID. The ID in the log is used only if neither
-    /// has a random ID, because a forked copy retains it.
-    pub(super) fn shares_id(&self, other: &Self) -> bool {
-        let random = |claim: &Self| claim.identity.map_or(0, |it| it.id.random);
-        match (random(self), random(other)) {
-            (0, 0) => self.cluster != 0 && self.cluster == other.cluster,
-            (own, theirs) => own == theirs,
-        }
-    }
-
-    /// Whether the two nodes have a part of their cluster identity in common.
-    fn is_related(&self, other: &Self) -> bool {
-        let identities = self.identity.zip(other.identity);
-        self.cluster != 0 && self.cluster == other.cluster
-            || identities.is_some_and(|(own, theirs)| own.id.confirms(&theirs.id))
-    }
-
-    const fn evidence(&self) -> Evidence {
-        let is_recovered_alone = self.is_alone && self.exclusion.is_some();
-        match self.exclusion {
-            _ if self.has_quorum() && !is_recovered_alone => Evidence::HasQuorum,
-            Some(Exclusion::ServedClients) => Evidence::RecoveredAndServed,
-            Some(Exclusion::BeforeClients) => Evidence::Recovered,
-            None => Evidence::None,
+        match claim.exclusion {
+            Some(Exclusion::ServedClients) => Self::RecoveredAndServed,
+            Some(Exclusion::BeforeClients) => Self::Recovered,
+            None => Self::None,
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::num::NonZeroU64;
+
     use super::Exclusion::{BeforeClients, ServedClients};
     use super::*;
-    use crate::lifecycle::cluster_id::ClusterId;
+    use crate::lifecycle::cluster_id::{ClusterId, Leadership, Reported};
 
     const ONE: NodeId = NodeId(1);
     const TWO: NodeId = NodeId(2);
@@ -455,7 +313,12 @@ mod tests {
     }
 
     fn with_quorum(cluster: u64) -> Claim {
-        Claim { cluster, commit: 9, leadership: led_by(cluster, ONE), ..claim(Stage::Member) }
+        Claim {
+            logged_id: NonZeroU64::new(cluster),
+            commit: 9,
+            leadership: led_by(cluster, ONE),
+            ..claim(Stage::Member)
+        }
     }
 
     /// The exit causes of both nodes, in order. With intact storage, also checks that both nodes
@@ -513,7 +376,8 @@ mod tests {
 
     #[test]
     fn node_with_quorum_survives_conflict() {
-        let (healthy, leaderless) = (with_quorum(1), Claim { cluster: 1, ..claim(Stage::Member) });
+        let (healthy, leaderless) =
+            (with_quorum(1), Claim { logged_id: NonZeroU64::new(1), ..claim(Stage::Member) });
         for storage in [Storage::Replaced, Storage::RolledBack] {
             let (own, peer) = exits(&healthy, &leaderless, storage).expect("no conflict detected");
             assert!(own.is_none() && peer.is_some(), "{storage:?}");
@@ -526,7 +390,7 @@ mod tests {
             );
         }
 
-        let other = Claim { cluster: 3, ..leaderless };
+        let other = Claim { logged_id: NonZeroU64::new(3), ..leaderless };
         assert_eq!(exits(&leaderless, &other, Storage::Intact), Some((None, None)));
 
         // Both follow the same leader, so one of them has lost records of this very cluster.
@@ -549,7 +413,8 @@ mod tests {
 
     /// A member without a cluster ID in its log, which follows `leader` in term 1.
     fn identified(random: u64, origin: u64, leader: Option<NodeId>) -> Claim {
-        let identity = Some(Reported { id: ClusterId { random, origin }, is_storing: false });
+        let id = ClusterId { random: NonZeroU64::new(random), origin: NonZeroU64::new(origin) };
+        let identity = Some(Reported { id, is_storing: false });
         Claim {
             commit: 9,
             leadership: leader.and_then(|leader| led_by(1, leader)),

@@ -30,6 +30,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use transport::environment::Peers;
@@ -104,7 +105,7 @@ pub(super) struct Link {
     /// The link protocol version for the next handshake.
     pub(super) version: u32,
     /// The nonce from the peer's last `Confirm` response.
-    pub(super) nonce: u64,
+    pub(super) nonce: Option<NonZeroU64>,
     /// The durable log token that was sent in a greeting that is still unanswered.
     pub(super) greeted_with: Option<u64>,
 }
@@ -417,7 +418,7 @@ impl Link {
             backoff: BACKOFF_MIN,
             reason: "not connected yet".into(),
             version: VERSION,
-            nonce: 0,
+            nonce: None,
             greeted_with: None,
         }
     }

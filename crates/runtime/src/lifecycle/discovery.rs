@@ -24,7 +24,7 @@ use transport::codec::FrameError;
 use transport::environment::{Change, ClusterIdentity};
 use transport::{NodeId, Time, Warning};
 
-use super::conflicts;
+use super::claim;
 use super::connections::{QUERY_DIAL_TIMEOUT, State as ConnectionState};
 use super::dialling::BACKOFF_MAX;
 use super::hello::Greeting;
@@ -239,7 +239,7 @@ impl Lifecycle {
             return;
         };
         if greeting.hello.cluster == self.settings.cluster
-            && claim.stage == conflicts::Stage::Member
+            && claim.stage == claim::Stage::Member
             && !greeting.is_guess
         {
             let caller = format!("node {}", greeting.hello.source.0);

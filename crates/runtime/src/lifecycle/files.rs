@@ -65,7 +65,7 @@ pub trait Files {
 /// Files in memory, for tests and simulations.
 pub type MemoryFiles = BTreeMap<File, Vec<u8>>;
 
-/// The content of the file `verdict`.
+/// The content of the file `verdict`. The [module](self) explains each variant by its line.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Verdict {
     RolledBack { peer: NodeId, lost: Token },
@@ -114,7 +114,10 @@ pub fn give_up_peers(
 ///
 /// The file `identity` cannot be read.
 pub fn cluster_id_in(files: &mut dyn Files) -> Result<Option<NonZeroU64>, Error> {
-    Ok(NonZeroU64::new(StorageIds::read(NodeId(0), 0, files)?.cluster().random))
+    // The owner is unknown here. It only affects how the entries of peers are read.
+    let any_owner = NodeId(0);
+    let ids = StorageIds::read_existing(any_owner, files)?;
+    Ok(ids.and_then(|ids| ids.cluster().random))
 }
 
 impl File {
@@ -163,6 +166,7 @@ impl Verdict {
         Self::parse(&bytes).map(Some).ok_or_else(|| File::Verdict.damaged())
     }
 
+    /// Writes the file, which blocks every later start.
     pub(super) fn store(self, files: &mut dyn Files) -> io::Result<()> {
         let cause = match self {
             Self::RolledBack { peer, lost } => format!(
@@ -186,10 +190,12 @@ impl Verdict {
                 format!("other-survivor {}: a node that this one has excluded continues", peer.0)
             }
         };
+
         let line = format!("{cause}. The node does not start while this file exists.\n");
         files.replace(File::Verdict, line.as_bytes())
     }
 
+    /// The error with which a start of `node` fails.
     pub(super) const fn error(self, node: NodeId) -> Error {
         match self {
             Self::RolledBack { peer, lost } => Error::PeerRolledBack { node, peer, lost },
@@ -211,6 +217,7 @@ impl Verdict {
         let mut fields = head.split(' ');
         let kind = fields.next()?;
         let peer = NodeId(fields.next()?.parse().ok()?);
+
         match kind {
             "rolled-back" => {
                 Some(Self::RolledBack { peer, lost: Token(fields.next()?.parse().ok()?) })

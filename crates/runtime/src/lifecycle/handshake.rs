@@ -12,16 +12,19 @@
 //! two nodes have never connected. Any other node rejects it without changing its state. A conflict
 //! with the intended node closes the connection, but neither node exits.
 
+use std::num::NonZeroU64;
+
 use transport::codec::FrameError;
 use transport::{NodeId, Time};
 
 use super::connections::{Session, State, unsupported};
+use super::decision::{Decision, foreign_warning};
 use super::dialling::Retry;
 use super::epochs::Mark;
 use super::hello::{
     Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append, take,
 };
-use super::identity::{Decision, Identity, foreign_warning};
+use super::identity::Identity;
 use super::{Action, ConnectionId, Lifecycle};
 
 impl Lifecycle {
@@ -56,7 +59,7 @@ impl Lifecycle {
         }
         append_view(identity, peer, version, own.newest, &mut bytes);
         if version >= V6 {
-            let known_storage_id = identity.ids.storage_id(peer).unwrap_or(0);
+            let known_storage_id = identity.ids.storage_id(peer).and_then(NonZeroU64::new);
             append(&Proof { known_storage_id, nonce: link.nonce }, &mut bytes);
         }
 
@@ -243,7 +246,7 @@ impl Lifecycle {
         if let (Response::Confirm { nonce }, Some(link)) =
             (&decision.response, self.links.get_mut(peer))
         {
-            link.nonce = *nonce;
+            link.nonce = NonZeroU64::new(*nonce);
         }
 
         self.retry(id, retry, &decision.response.to_string());
@@ -274,17 +277,26 @@ impl Lifecycle {
     }
 }
 
-/// Checks a peer that has guessed this node's address.
+/// Checks a peer that has guessed this node's address. If it was looking for another data
+/// directory, it is rejected before anything about it is recorded.
 fn check_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Decision {
-    let expected = greeting.credentials.proof.map(|proof| proof.known_storage_id);
+    let Some(Proof { known_storage_id, .. }) = greeting.credentials.proof else {
+        return reject_guess(identity, greeting);
+    };
+
     // A member that joined while this node was down does not know its storage ID.
-    let is_newcomer = expected == Some(0) && identity.is_member_with(&greeting.credentials);
-    if expected != Some(identity.ids.own.storage_id) && !is_newcomer {
-        // This node may have moved, lost its disk and founded a second cluster.
-        let warning = identity.is_sole_creator().then(|| foreign_warning(greeting.hello.source));
-        return Decision { warning, ..Response::Apart.into() };
+    let is_newcomer = known_storage_id.is_none() && identity.is_member_with(&greeting.credentials);
+    if known_storage_id != NonZeroU64::new(identity.ids.own.storage_id) && !is_newcomer {
+        return reject_guess(identity, greeting);
     }
+
     without_exits(identity.check_greeting(greeting.hello.source, &greeting.credentials, now))
+}
+
+fn reject_guess(identity: &Identity, greeting: &Greeting) -> Decision {
+    // This node may have moved, lost its disk and founded a second cluster.
+    let warning = identity.is_sole_creator().then(|| foreign_warning(greeting.hello.source));
+    Decision { warning, ..Response::Apart.into() }
 }
 
 /// Downgrades a conflict to a plain rejection, so that neither node exits.

@@ -19,16 +19,17 @@
 //! envelope (`Parcel`).
 
 use std::fmt;
+use std::num::NonZeroU64;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
 use transport::codec::{Bincode, FrameError, Framing};
 
-use super::Settings;
+use super::claim::Claim;
 use super::cluster_id::Reported;
-use super::conflicts::Claim;
 use super::epochs::{Mark, Report};
+use super::{Settings, zero_as_none};
 use crate::Error;
 
 pub(super) const V1: u32 = 1;
@@ -110,13 +111,15 @@ pub(super) struct Lineage {
     pub(super) run: u64,
 }
 
-/// The frame that version 6 adds to a greeting. 0 stands for an absent value.
+/// The frame that version 6 adds to a greeting.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Proof {
-    /// The storage ID that the sender has recorded for the receiver.
-    pub(super) known_storage_id: u64,
-    /// The nonce from the receiver's last `Confirm` response.
-    pub(super) nonce: u64,
+    /// The storage ID that the sender has recorded for the receiver, if they have met.
+    #[serde(with = "zero_as_none")]
+    pub(super) known_storage_id: Option<NonZeroU64>,
+    /// The nonce from the receiver's last `Confirm` response, if it has sent one.
+    #[serde(with = "zero_as_none")]
+    pub(super) nonce: Option<NonZeroU64>,
 }
 
 /// The identity that a peer reported in a handshake. Older link versions omit some fields.

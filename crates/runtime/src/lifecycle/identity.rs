@@ -11,7 +11,7 @@
 //! | anything, while another process with its node ID is connected | the peer waits: see `duplicates` |
 //! | no introduction (link version 1) | accepted |
 //!
-//! `conflicts` decides which node exits.
+//! `conflicts` decides which node exits. The *caller* is the node that has dialled.
 //!
 //! # Invariants of cluster creation
 //!
@@ -43,8 +43,8 @@
 //! A reply to this node's greeting is compared with the peer's [`Mark`] (its newest known record)
 //! as of that greeting. An incoming greeting can be arbitrarily old, so it raises only a
 //! *suspicion*: the peer must dial again with a nonce, and is then compared with the mark as of the
-//! suspicion. Before link version 6 there is no nonce, and any second greeting counts as
-//! confirmation. A node that is suspected of a lost disk creates no cluster meanwhile.
+//! suspicion: see `suspicions`. A node that is suspected of a lost disk creates no cluster
+//! meanwhile.
 //!
 //! A rejection can be delayed too. If a node has written its first record during the handshake, and
 //! the caller is not in the resulting cluster, the next handshake decides instead.
@@ -55,77 +55,78 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
-use std::time::Duration;
 
-use transport::environment::{BootstrapConfig, Choose, ClusterIdentity, Seeded};
+use transport::environment::{BootstrapConfig, Choose, ClusterIdentity, Peers, Seeded};
 use transport::{NodeId, Time, Token, Warning};
 
-use super::cluster_id::{Agreement, ClusterId, Origin, Reported, differ};
-use super::conflicts::{Claim, Conflict, Pair, Stage, Storage};
+use super::claim::{Claim, ProcessState, Stage};
+use super::cluster_id::{
+    Agreement, ClusterId, Leadership, Origin, Participant, Reported, agree, disagree,
+};
+use super::conflicts::{Conflict, Pair, Storage};
+use super::decision::{Decision, foreign_warning};
 use super::duplicates::{Incumbents, Verdict};
 use super::epochs::Mark;
-use super::files;
 use super::hello::{Credentials, Introduction, Lineage, Response, V4, V5};
 use super::storage_ids::{PEERS_MAX, StorageIds};
-use super::{Files, Settings};
+use super::suspicions::{CONFIRM_TIMEOUT, Suspicions};
+use super::{Files, Settings, files, zero_as_none};
 use crate::Error;
-
-/// How long a peer has to confirm a greeting.
-const CONFIRM_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The identity of this node, and its knowledge of its peers.
 #[derive(Clone, Debug)]
 pub(super) struct Identity {
+    /// The file `identity`. No other field survives a restart.
     pub(super) ids: StorageIds,
-    pub(super) incumbents: Incumbents,
-    /// The only cluster that this node accepts until it has stored a cluster ID.
-    pub(super) expected_cluster: Option<NonZeroU64>,
-    /// The voters of the newest membership, if the process reports its peers.
-    pub(super) voters: Vec<NodeId>,
+    /// The random ID of this process, by which peers tell it from a duplicate.
+    run: u64,
+    random: Seeded,
+
+    /// Whether [`Settings::cluster_id`] is set.
     has_configured_cluster: bool,
+    /// [`Settings::origin`]: the backup from which the operator starts a new node.
+    configured_origin: Option<NonZeroU64>,
+    /// [`Settings::may_lose_disks`]. If set, the data directory of every peer counts as intact.
+    may_lose_disks: bool,
+
+    /// It changes once, in [`Self::begin_process`].
+    process: ProcessState,
+    /// The process's view of the cluster, as last observed.
+    cluster_view: ClusterIdentity,
+    /// The process's bootstrap configuration, as last observed.
+    bootstrap_config: BootstrapConfig,
+    /// The voters of the newest membership. Empty if the process does not report its peers.
+    voters: Vec<NodeId>,
+
+    /// The cluster identity. Each change is passed on to `ids`, which stores it.
+    agreement: Agreement,
+    /// The only cluster that this node accepts until it has stored a cluster ID. It comes from the
+    /// configuration, the bootstrap by name or a peer with a quorum, and is never replaced.
+    expected_cluster: Option<NonZeroU64>,
     /// The cluster identity that each peer reported in its last handshake or heartbeat.
     peer_clusters: BTreeMap<NodeId, ClusterId>,
     /// The origin of the last sender that had one, while this node had no log.
-    sender_origin: u64,
-    agreement: Agreement,
-    may_lose_disks: bool,
-    configured_origin: u64,
-    random: Seeded,
-    /// The random ID of this process.
-    run: u64,
-    /// The process's view of the cluster, as last observed.
-    cluster_view: ClusterIdentity,
-    bootstrap_config: BootstrapConfig,
-    has_begun: bool,
+    sender_origin: Option<NonZeroU64>,
+
+    /// The process that is currently linked under each peer's node ID.
+    pub(super) incumbents: Incumbents,
     /// The peers that this node has reached since it started, directly or through another peer.
     reached: BTreeSet<NodeId>,
-    /// The token whose epoch each peer has requested.
+    /// The token whose epoch each peer has last requested, for at most [`PEERS_MAX`] peers.
     epoch_requests: BTreeMap<NodeId, u64>,
-    suspicions: BTreeMap<NodeId, Suspicion>,
-    /// The last caller that expected another storage ID of this new node, with its deadline.
-    loss_report: Option<(NodeId, Time)>,
+    suspicions: Suspicions,
+    /// The last report, which may have expired. No greeting withdraws it, because that may come
+    /// from another node with the caller's ID.
+    loss_report: Option<LossReport>,
 }
 
-/// The result of a check.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Decision {
-    pub(super) response: Response,
-    /// Why this node must exit.
-    pub(super) exit: Option<Error>,
-    pub(super) warning: Option<Warning>,
-}
-
+/// A caller has expected another storage ID of this new node, which may thus have lost its disk.
 #[derive(Clone, Copy, Debug)]
-struct Suspicion {
-    nonce: u64,
-    mark: Mark,
-    until: Time,
-}
-
-impl From<Response> for Decision {
-    fn from(response: Response) -> Self {
-        Self { response, exit: None, warning: None }
-    }
+pub(super) struct LossReport {
+    pub(super) caller: NodeId,
+    /// The caller has until then to confirm the loss. The report then expires, because it may have
+    /// come from an abandoned cluster.
+    pub(super) until: Time,
 }
 
 impl Identity {
@@ -141,31 +142,33 @@ impl Identity {
         ids.check_version(settings.supported_version)?;
         ids.check_removed()?;
 
-        let found = ids.cluster().random;
-        if let Some(stated) = settings.cluster_id.filter(|stated| differ(stated.get(), found)) {
-            return Err(Error::OtherCluster { stated: stated.get(), found });
+        if let (Some(configured), Some(stored)) = (settings.cluster_id, ids.cluster().random)
+            && configured != stored
+        {
+            return Err(Error::OtherCluster { stated: configured.get(), found: stored.get() });
         }
 
+        let agreement = Agreement::new(ids.cluster());
         Ok(Self {
-            incumbents: Incumbents::default(),
-            expected_cluster: settings.cluster_id,
-            voters: Vec::new(),
-            has_configured_cluster: settings.cluster_id.is_some(),
-            peer_clusters: BTreeMap::new(),
-            sender_origin: 0,
-            agreement: Agreement::new(ids.cluster()),
-            may_lose_disks: settings.may_lose_disks,
-            configured_origin: settings.origin,
+            ids,
             run: random.choose(u64::MAX),
             random,
+            has_configured_cluster: settings.cluster_id.is_some(),
+            configured_origin: NonZeroU64::new(settings.origin),
+            may_lose_disks: settings.may_lose_disks,
+            process: ProcessState::AwaitingPeers,
             cluster_view: ClusterIdentity::default(),
             bootstrap_config: BootstrapConfig::default(),
-            has_begun: false,
+            voters: Vec::new(),
+            agreement,
+            expected_cluster: settings.cluster_id,
+            peer_clusters: BTreeMap::new(),
+            sender_origin: None,
+            incumbents: Incumbents::default(),
             reached: BTreeSet::new(),
             epoch_requests: BTreeMap::new(),
-            suspicions: BTreeMap::new(),
+            suspicions: Suspicions::default(),
             loss_report: None,
-            ids,
         })
     }
 
@@ -175,36 +178,51 @@ impl Identity {
         newest: Token,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
-        let would_create_cluster =
-            !self.cluster_view.is_founded && !self.cluster_view.members.is_empty();
+        // A configured ID shows that the cluster exists, so this node has lost its data, and would
+        // create a second one.
+        let would_create_cluster = !self.has_log() && !self.cluster_view.members.is_empty();
         if would_create_cluster && self.expected_cluster.is_some() {
             return Err(Error::WouldFound { node: self.ids.node });
         }
+
+        // A node that starts from imported data must not exit when its old cluster dials it.
         if would_create_cluster && newest == Token::NONE {
             self.ids.created_cluster_alone =
-                self.cluster_view.members.len() == 1 && self.configured_origin == 0;
+                self.cluster_view.members.len() == 1 && self.configured_origin.is_none();
         }
+
         // An earlier run may have stopped after storing an origin, but before its first record.
         if would_create_cluster {
-            self.set_origin(0);
+            self.set_origin(None);
         }
 
         self.ids.begin_epoch(self.random.choose(u64::MAX), newest, files)
     }
 
+    /// Stores what must be durable before the first step of the process.
     pub(super) fn begin_process(&mut self, files: &mut dyn Files) -> Result<(), Error> {
-        self.has_begun = true;
-        if self.bootstrap_config.backup != 0 {
-            self.set_origin(self.bootstrap_config.backup);
+        self.process = ProcessState::Started;
+
+        // That step stores the backup. After a crash, a log without its origin could link to the
+        // log of another backup.
+        if let Some(backup) = self.loaded_backup() {
+            self.set_origin(Some(backup));
             self.ids.store_changes(files)?;
         }
+
         self.ids.serve_clients(files)
+    }
+
+    /// Accepts only the cluster `id` from now on, unless another one is expected already.
+    pub(super) fn expect_cluster(&mut self, id: Option<NonZeroU64>) {
+        self.expected_cluster = self.expected_cluster.or(id);
     }
 
     /// Records that a peer has sent a frame, which may begin this node's log.
     pub(super) fn record_sender(&mut self, peer: NodeId) {
         if !self.has_log()
-            && let Some(cluster) = self.peer_clusters.get(&peer).filter(|it| it.origin != 0)
+            && let Some(cluster) = self.peer_clusters.get(&peer)
+            && cluster.origin.is_some()
         {
             self.sender_origin = cluster.origin;
         }
@@ -217,16 +235,17 @@ impl Identity {
         bootstrap_config: BootstrapConfig,
     ) {
         self.observe(cluster_view, bootstrap_config);
-        if self.agreement.id.origin == 0 {
+        if self.agreement.id.origin.is_none() {
             self.set_origin(self.sender_origin);
         }
     }
 
-    fn set_origin(&mut self, origin: u64) {
+    fn set_origin(&mut self, origin: Option<NonZeroU64>) {
         self.agreement.id.origin = origin;
         self.ids.set_cluster(self.agreement.id);
     }
 
+    /// Applies the process's current view, from which the cluster identity may follow.
     pub(super) fn observe(
         &mut self,
         cluster_view: ClusterIdentity,
@@ -234,27 +253,30 @@ impl Identity {
     ) {
         // A follower adopts a known ID immediately. Otherwise a leader could generate a second ID,
         // and a joining node could connect to another cluster while it has none.
-        if let Some((_, leader)) = cluster_view.reign {
+        if let Some(Leadership { leader, .. }) = Leadership::of(&cluster_view) {
             let reported = self.peer_clusters.get(&leader).copied().unwrap_or_default();
-            if self.agreement.id.random == 0 {
-                self.expected_cluster = self.expected_cluster.or(NonZeroU64::new(reported.random));
-                self.agreement.id.random = self.expected_cluster.map_or(0, NonZeroU64::get);
+            if self.agreement.id.random.is_none() {
+                self.expect_cluster(reported.random);
+                self.agreement.id.random = self.expected_cluster;
             }
-            if self.agreement.id.origin == 0 {
+            if self.agreement.id.origin.is_none() {
                 self.agreement.id.origin = reported.origin;
             }
         }
 
+        let initial_members = &bootstrap_config.initial_members;
         let generate_id = || self.random.choose(u64::MAX);
-        self.agreement.update(
-            self.ids.node,
-            &cluster_view,
-            &bootstrap_config.initial_members,
-            generate_id,
-        );
+        self.agreement.update(self.ids.node, &cluster_view, initial_members, generate_id);
         self.ids.set_cluster(self.agreement.id);
+
         self.cluster_view = cluster_view;
         self.bootstrap_config = bootstrap_config;
+    }
+
+    /// Applies the membership that the process reports, if it reports one.
+    pub(super) fn observe_peers(&mut self, peers: Option<&Peers>) {
+        let members = peers.iter().flat_map(|peers| &peers.members);
+        self.voters = members.filter(|member| member.is_voter).map(|member| member.id).collect();
     }
 
     /// Records that the peer requests the epoch of `token` in the next handshake.
@@ -274,11 +296,8 @@ impl Identity {
     ) -> Decision {
         self.record_epoch_request(peer, credentials.requested_token);
 
-        self.suspicions.retain(|_, suspicion| now < suspicion.until);
-        let confirms =
-            |it: &Suspicion| credentials.proof.is_none_or(|proof| proof.nonce == it.nonce);
-        if let Some(suspicion) = self.suspicions.remove(&peer).filter(confirms) {
-            return self.check_peer(peer, credentials, suspicion.mark, now);
+        if let Some(mark) = self.suspicions.take_confirmed(peer, credentials.proof, now) {
+            return self.check_peer(peer, credentials, mark, now);
         }
 
         let mark = self.ids.mark(peer);
@@ -290,29 +309,31 @@ impl Identity {
             credentials.proof.is_some() && decision.response == Response::RolledBack;
         let needs_confirmation = decision.exit.is_some() || may_be_overtaken;
 
-        // A caller that is welcomed confirms the loss with its rejection.
+        // If this node has lost its disk, it must not create a second cluster before the caller can
+        // confirm that. A caller that is welcomed confirms the loss with its rejection.
         let may_confirm = needs_confirmation || decision.response == Response::Welcome;
         let is_lost_disk = self.expects_other_storage(credentials) && self.claim(peer).is_new();
         if may_confirm && is_lost_disk && !self.may_lose_disks {
-            self.loss_report = Some((peer, now + CONFIRM_TIMEOUT));
+            self.loss_report = Some(LossReport { caller: peer, until: now + CONFIRM_TIMEOUT });
         }
+
         if !needs_confirmation {
             return decision;
         }
 
-        let nonce = self.random.choose(u64::MAX).max(1);
-        if self.suspicions.len() < PEERS_MAX {
-            self.suspicions.insert(peer, Suspicion { nonce, mark, until: now + CONFIRM_TIMEOUT });
-        }
+        // The greeting may have been delayed, so no node exits until a fresh one confirms it.
+        let nonce = zero_as_none::at_least_one(self.random.choose(u64::MAX));
+        self.suspicions.insert(peer, nonce, mark, now);
         match credentials.proof {
-            Some(_) => Response::Confirm { nonce }.into(),
+            Some(_) => Response::Confirm { nonce: nonce.get() }.into(),
             None => Response::Later.into(),
         }
     }
 
-    /// The peer that may still confirm that this node has lost its disk, with its deadline.
-    pub(super) fn unconfirmed_loss(&self, now: Time) -> Option<(NodeId, Time)> {
-        self.loss_report.filter(|(_, until)| now < *until)
+    /// The report that this node has lost its disk, while the caller may still confirm it.
+    pub(super) fn unconfirmed_loss(&self, now: Time) -> Option<LossReport> {
+        let report = self.loss_report?;
+        (now < report.until).then_some(report)
     }
 
     /// Checks a peer whose credentials are newer than `mark`, and remembers it if it passes.
@@ -327,8 +348,9 @@ impl Identity {
             return rejection;
         }
 
-        // The caller may belong to another cluster, and be about to reject this node. If not, its
-        // storage ID is stored when this node dials it.
+        // The caller may belong to another cluster, and be about to reject this node. Storing its
+        // storage ID would later make the real peer with that node ID exit. If the caller is that
+        // peer, its storage ID is stored when this node dials it.
         let may_reject = self.expects_other_storage(credentials)
             || self.is_called_with_other_list(peer, credentials);
         if may_reject && !self.may_lose_disks {
@@ -336,6 +358,7 @@ impl Identity {
         }
 
         if let Some(introduction) = credentials.introduction {
+            // Only if lost disks are allowed can a peer get here without the epoch of its mark.
             let storage = self.ids.compare(peer, credentials, mark).unwrap_or(Storage::RolledBack);
             let is_durable = self.ids.remember(peer, introduction.storage_id, storage);
             self.ids.advance(peer, credentials.mark(introduction.newest));
@@ -364,53 +387,62 @@ impl Identity {
             Some(storage) => storage,
             None => return Some(Response::AskEpoch { token: mark.token }.into()),
         };
+        let pair = self.pair(peer, credentials, storage);
 
-        let reported_id = credentials.introduction.map(|introduction| introduction.storage_id);
-        let knows_storage = reported_id.is_some() && reported_id == self.ids.storage_id(peer);
-        let own = Claim { knows_storage, ..self.private_claim(peer) };
-        let may_be_empty = self.may_lose_disks && !self.has_log();
-        let expects_other_storage = self.expects_other_storage(credentials) && !may_be_empty;
-        let theirs = Claim { expects_other_storage, ..credentials.claim.unwrap_or_default() };
-        let pair = Pair { own_id: self.ids.node, own, peer_id: peer, peer: theirs, storage };
+        // Only a caller sends a proof, and only since link version 6.
+        let is_peer_caller = credentials.proof.is_some();
 
         // A joiner's list can point to another cluster. Each node would store the other's storage
-        // ID, and later reject its real peer with that node ID. Only the dialling node sends a
-        // proof.
+        // ID, and later reject its real peer with that node ID.
         let (caller, called) =
-            if credentials.proof.is_some() { (theirs, own) } else { (own, theirs) };
+            if is_peer_caller { (pair.peer, pair.own) } else { (pair.own, pair.peer) };
         let is_unproven = caller.is_unknown_joiner(&called) || self.is_implausible_new_node(&pair);
         let conflict = pair.conflict().or(is_unproven.then(Conflict::default));
 
         // A duplicate process must not be reported as a lost disk or a rollback. A node of another
         // cluster is not a duplicate.
-        if !conflict.as_ref().is_some_and(|conflict| conflict.is_foreign) {
+        let is_foreign = conflict.as_ref().is_some_and(|conflict| conflict.is_foreign);
+        if !is_foreign {
             match self.incumbents.check(peer, credentials.run, now) {
                 Verdict::Sole => {}
                 Verdict::Undecided => return Some(Response::Later.into()),
-                Verdict::Duplicate => {
-                    let text =
-                        format!("two processes run as node {}: the later one is rejected", peer.0);
-                    let warning = Some(Warning::new("duplicate-node", text));
-                    return Some(Decision { warning, ..Response::Duplicate.into() });
-                }
+                Verdict::Duplicate => return Some(Decision::duplicate(peer)),
             }
         }
 
-        // Before link version 4, a peer does not report whether it has a quorum.
-        let may_outrank =
-            credentials.claim.is_none() && own.stage == Stage::Member && !own.has_quorum();
-        if may_outrank && storage == Storage::Replaced {
+        // Before link version 4, a peer does not report whether it has a quorum. It may have one,
+        // so a member without a quorum does not make it exit.
+        let peer_may_outrank = credentials.claim.is_none()
+            && pair.own.stage == Stage::Member
+            && !pair.own.has_quorum();
+        if peer_may_outrank && storage == Storage::Replaced {
             return Some(Response::Later.into());
         }
 
         // This node cannot know whether it is an old copy from before the caller was added. A
         // welcome sends its credentials, with which the caller checks that, and then decides.
-        if credentials.proof.is_some() && pair.is_peer_missing() {
+        if is_peer_caller && pair.is_peer_missing() {
             return Some(Response::Welcome.into());
         }
-        Some(resolve(&pair, conflict?, mark))
+
+        Some(Decision::resolve(&pair, conflict?, mark))
     }
 
+    /// The claims of both nodes in a handshake, with what the storage IDs add to them.
+    fn pair(&self, peer: NodeId, credentials: &Credentials, storage: Storage) -> Pair {
+        let reported_id = credentials.introduction.map(|introduction| introduction.storage_id);
+        let knows_storage = reported_id.is_some() && reported_id == self.ids.storage_id(peer);
+        let own = Claim { knows_storage, ..self.private_claim(peer) };
+
+        // If lost disks are allowed, an empty node must not exit for its new storage ID.
+        let may_be_empty = self.may_lose_disks && !self.has_log();
+        let expects_other_storage = self.expects_other_storage(credentials) && !may_be_empty;
+        let theirs = Claim { expects_other_storage, ..credentials.claim.unwrap_or_default() };
+
+        Pair { own_id: self.ids.node, own, peer_id: peer, peer: theirs, storage }
+    }
+
+    /// Whether the log of the process has entries.
     pub(super) const fn has_log(&self) -> bool {
         self.cluster_view.is_founded
     }
@@ -429,39 +461,46 @@ impl Identity {
 
     /// Whether this node has a log, and has stored the cluster ID that the peer reports.
     pub(super) fn is_member_with(&self, credentials: &Credentials) -> bool {
-        let own = self.ids.cluster().random;
-        let theirs = credentials.claim.and_then(|claim| claim.identity).map(|it| it.id.random);
-        self.cluster_view.is_founded && own != 0 && theirs == Some(own)
+        let theirs = credentials.claim.and_then(|claim| claim.cluster().random);
+        self.has_log() && agree(self.ids.cluster().random, theirs)
     }
 
     /// Whether the peer is new and unknown, has a different list, and cannot be the member whose ID
-    /// it has.
+    /// it has. Storing its storage ID would later make that member exit.
     fn is_implausible_new_node(&self, pair: &Pair) -> bool {
         let Pair { own, peer_id, peer, .. } = pair;
         let is_implausible = if self.voters.contains(peer_id) {
             // Once a cluster has an ID, an empty voter learns it from a member that knows it.
-            self.ids.cluster().random != 0 || !self.may_be_initial(*peer_id, peer.list)
+            self.ids.cluster().random.is_some() || !self.may_be_initial(*peer_id, peer.list)
         } else {
             // A learner may be empty. If it has a list at all, that names the cluster it joins.
             !self.voters.is_empty() && !peer.has_peer
         };
+
         let is_unknown = !own.knows_storage && !own.shares_id(peer) && own.list != peer.list;
         is_implausible && peer.is_new() && is_unknown && !self.may_lose_disks
     }
 
     /// Whether a new peer with this list checksum may be an initial member of this node's cluster.
     fn may_be_initial(&self, peer: NodeId, list: u64) -> bool {
-        let origin = self.agreement.id.origin;
-        // A peer with a backup compares the origins itself.
+        // Only the fingerprint of a backup extends the checksum beyond 32 bits. A peer with a
+        // backup compares the origins itself.
         let has_backup = matches!(Origin::decode(list), Origin::Backup(_));
-        let fits = !differ(origin, list) || origin == list ^ self.configured_origin;
-        has_backup || fits || self.bootstrap_config.configured_members.contains(&peer)
+
+        // Without a stored backup, the origin is the checksum of the initial members. The peer's
+        // checksum may also include the configured origin.
+        let origin = self.agreement.id.origin;
+        let list_without_origin = list ^ zero_as_none::encode(self.configured_origin);
+        let has_initial_list = !disagree(origin, NonZeroU64::new(list))
+            || agree(origin, NonZeroU64::new(list_without_origin));
+
+        has_backup || has_initial_list || self.bootstrap_config.configured_members.contains(&peer)
     }
 
     /// Whether this node is new, and a first-time caller has a different member list.
     fn is_called_with_other_list(&self, peer: NodeId, credentials: &Credentials) -> bool {
         let own = self.claim(peer);
-        let is_first_call = credentials.proof.is_some_and(|proof| proof.known_storage_id == 0);
+        let is_first_call = credentials.proof.is_some_and(|proof| proof.known_storage_id.is_none());
         is_first_call
             && own.is_new()
             && credentials.claim.is_some_and(|claim| claim.list != own.list)
@@ -469,7 +508,8 @@ impl Identity {
 
     /// Whether the caller has recorded a different storage ID for this node.
     fn expects_other_storage(&self, credentials: &Credentials) -> bool {
-        differ(credentials.proof.map_or(0, |proof| proof.known_storage_id), self.ids.own.storage_id)
+        let expected = credentials.proof.and_then(|proof| proof.known_storage_id);
+        disagree(expected, NonZeroU64::new(self.ids.own.storage_id))
     }
 
     /// Handles a peer's rejection of this node, on a link of the given version.
@@ -480,14 +520,14 @@ impl Identity {
         version: u32,
     ) -> Decision {
         let node = self.ids.node;
-        let exit = response.exit(node, peer);
+        let demands_exit = response.exit(node, peer).is_some();
 
         // A cluster gets an ID only after all members are upgraded, so a peer running an earlier
         // release is not a member. Such a release also sends `OtherHistory` to foreign nodes.
-        let is_foreign = version < V5 && self.ids.cluster().random != 0;
+        let is_foreign = version < V5 && self.ids.cluster().random.is_some();
         let response = match response {
             Response::OtherHistory => Response::Foreign,
-            _ if is_foreign && exit.is_some() => Response::Foreign,
+            _ if is_foreign && demands_exit => Response::Foreign,
             response => response,
         };
 
@@ -510,8 +550,9 @@ impl Identity {
         // Before version 4, a peer rejects this node regardless of which side has a quorum. An
         // earlier release also reports a removal to a separate quorum.
         let respects_quorum = version >= V4 && response != Response::Removed;
-        let may_exit = respects_quorum || self.cluster_view.reign.is_none();
-        Decision { exit: response.exit(node, peer).filter(|_| may_exit), response, warning }
+        let has_quorum = Leadership::of(&self.cluster_view).is_some();
+        let exit = if respects_quorum || !has_quorum { response.exit(node, peer) } else { None };
+        Decision { response, exit, warning }
     }
 
     /// Rechecks a connected peer. Returns `false` if the link must be closed. The next handshake
@@ -530,16 +571,21 @@ impl Identity {
         // A joining node becomes the peer's follower later, and may lose contact before the next
         // heartbeat.
         self.peer_clusters.extend(theirs.identity.map(|reported| (peer, reported.id)));
+
+        // Keep the origin now, because a delayed greeting can overwrite that entry.
         self.record_sender(peer);
 
-        if let Some(reported) = theirs.identity.filter(|_| own.has_peer) {
+        if own.has_peer
+            && let Some(reported) = theirs.identity
+        {
             // A leader that has never met this empty node accepts it only with the cluster ID.
-            if own.is_new() && theirs.has_quorum() && self.expected_cluster.is_none() {
-                self.expected_cluster = NonZeroU64::new(reported.id.random);
+            if own.is_new() && theirs.has_quorum() {
+                self.expect_cluster(reported.id.random);
             }
+
             self.agreement.handle_report(
-                (own_id, own.leadership),
-                (peer, theirs.leadership),
+                Participant { node: own_id, leadership: own.leadership },
+                Participant { node: peer, leadership: theirs.leadership },
                 &reported,
             );
             self.ids.set_cluster(self.agreement.id);
@@ -558,19 +604,21 @@ impl Identity {
 
     /// The initial members for which a new node still waits.
     pub(super) fn unreached(&self) -> Vec<NodeId> {
-        if self.cluster_view.is_founded || !self.bootstrap_config.waits_for_all {
+        if self.has_log() || !self.bootstrap_config.waits_for_all {
             return Vec::new();
         }
+
         let members = self.cluster_view.members.iter().copied();
         members.filter(|id| *id != self.ids.node && !self.reached.contains(id)).collect()
     }
 
     /// The content of the `verdict` file, which blocks a restart. `None` if a restart is harmless.
-    pub(super) fn verdict(&self, exit: &Error, reports_peers: bool) -> Option<files::Verdict> {
-        // A node with data and no cluster ID may have been rejected by another cluster.
-        let has_membership = reports_peers || !self.cluster_view.members.is_empty();
-        let is_lost =
-            has_membership && (!self.cluster_view.is_founded || self.agreement.id.random != 0);
+    /// `peers` is the membership that the process reports, if any.
+    pub(super) fn verdict(&self, exit: &Error, peers: Option<&Peers>) -> Option<files::Verdict> {
+        // Restarted nodes that have lost data could form a quorum while the peer that knows it is
+        // down. But a node with data and no cluster ID may have been rejected by another cluster.
+        let has_membership = peers.is_some() || !self.cluster_view.members.is_empty();
+        let is_lost = has_membership && (!self.has_log() || self.agreement.id.random.is_some());
 
         match *exit {
             Error::PeerRolledBack { peer, lost, .. } => {
@@ -582,19 +630,25 @@ impl Identity {
             Error::OtherFolder { peer, .. } if is_lost => Some(files::Verdict::LostDisk { peer }),
             Error::OldFolder { peer, .. } if is_lost => Some(files::Verdict::OldCopy { peer }),
             Error::GivenUp { peer, .. } if is_lost => Some(files::Verdict::Excluded { peer }),
-            // After a restart it would serve alone, and expel the peers whenever they lack a leader.
+            // Restarted, it would serve alone, and expel the peers whenever they lack a leader.
             Error::OtherSurvivor { peer, .. } => Some(files::Verdict::OtherSurvivor { peer }),
             _ => None,
         }
     }
 
-    /// The backup that other initial members must have, or 0 for none.
-    pub(super) const fn required_backup(&self) -> u64 {
-        match Origin::decode(self.agreement.id.origin) {
-            Origin::Backup(stored) => stored,
-            _ if self.bootstrap_config.backup != 0 => self.bootstrap_config.backup,
-            _ => self.configured_origin,
+    /// The backup that other initial members must have: the stored one, or else the loaded one, or
+    /// else the configured one.
+    pub(super) fn required_backup(&self) -> Option<NonZeroU64> {
+        let stored = self.agreement.id.origin;
+        match Origin::of(stored) {
+            Origin::Backup(_) => stored,
+            Origin::Empty | Origin::Unknown => self.loaded_backup().or(self.configured_origin),
         }
+    }
+
+    /// The backup that the process has loaded, and stores in its first step.
+    const fn loaded_backup(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.bootstrap_config.backup)
     }
 
     /// Whether this node created a single-node cluster, and is still its only member. It is `false`
@@ -602,14 +656,13 @@ impl Identity {
     pub(super) fn is_sole_creator(&self) -> bool {
         self.ids.created_cluster_alone
             && !self.has_configured_cluster
-            && self.cluster_view.is_founded
+            && self.has_log()
             && self.cluster_view.members == [self.ids.node]
     }
 
     /// This node's view of the cluster, as it reports it to a peer.
     pub(super) fn claim(&self, peer: NodeId) -> Claim {
-        let mut claim =
-            Claim::new(&self.cluster_view, self.has_begun, self.required_backup(), peer);
+        let mut claim = Claim::new(&self.cluster_view, self.process, self.required_backup(), peer);
         claim.exclusion = self.ids.exclusion(peer);
         claim.identity = Some(self.reported_cluster());
         claim
@@ -620,7 +673,7 @@ impl Identity {
         Lineage {
             introduction: Introduction { newest, ..self.ids.own },
             cluster: self.reported_cluster(),
-            epochs: self.ids.epochs.report(self.epoch_requests.get(&peer).copied().unwrap_or(0)),
+            epochs: self.ids.epochs.report(self.epoch_requests.get(&peer).copied()),
             requested_token: self.ids.mark(peer).token,
             run: self.run,
         }
@@ -630,52 +683,19 @@ impl Identity {
     fn private_claim(&self, peer: NodeId) -> Claim {
         let mut claim = self.claim(peer);
         claim.is_sole_creator = self.is_sole_creator();
-        claim.backup = self.bootstrap_config.backup;
+        claim.backup = self.loaded_backup();
         claim.lists_unknown_peer =
             self.bootstrap_config.configured_members.contains(&peer) && !self.ids.knows(peer);
         claim
     }
 
-    /// The cluster identity to report. The expected ID is used if none is stored.
+    /// The cluster identity to report. The expected ID is used if none is stored, because a leader
+    /// would otherwise generate a second one.
     fn reported_cluster(&self) -> Reported {
         let mut reported = self.ids.reported_cluster();
-        if let Some(expected) = self.expected_cluster.filter(|_| reported.id.random == 0) {
-            reported.id.random = expected.get();
-        }
+        reported.id.random = reported.id.random.or(self.expected_cluster);
         reported
     }
-}
-
-/// The consequences of a conflict for this node. `mark` is the record that the peer must have.
-fn resolve(pair: &Pair, conflict: Conflict, mark: Mark) -> Decision {
-    let Pair { own_id: node, peer_id: peer, .. } = *pair;
-    let is_witness = pair.storage == Storage::RolledBack && !conflict.is_foreign;
-    let exit = match conflict.own_exit {
-        Some(Response::OtherHistory) if is_witness => {
-            Some(Error::PeerRolledBack { node, peer, lost: Token(mark.token) })
-        }
-        cause => cause.and_then(|cause| cause.exit(node, peer)),
-    };
-
-    // Only a peer that reports a cluster identity can decode `Foreign`.
-    let response = match conflict.peer_exit {
-        Some(cause) => cause,
-        None if conflict.is_foreign && pair.peer.identity.is_some() => Response::Foreign,
-        None => Response::Apart,
-    };
-
-    let is_split = conflict.is_foreign || pair.peer.expects_other_storage;
-    let is_unresolved = exit.is_none() && response.exit(peer, node).is_none();
-    let warning = (is_split && is_unresolved).then(|| foreign_warning(peer));
-    Decision { response, exit, warning }
-}
-
-pub(super) fn foreign_warning(peer: NodeId) -> Warning {
-    let text = format!(
-        "node {} belongs to another cluster of the same name: an address is wrong, or one of the two clusters was founded after a data directory was lost, or from another backup",
-        peer.0
-    );
-    Warning::new("foreign-cluster", text)
 }
 
 #[cfg(test)]

@@ -23,7 +23,8 @@ use super::storage_ids::StorageIds;
 use super::{File, Files};
 use crate::Error;
 
-/// The loss, if any, of a log that ends with the token `newest`, or has no segment.
+/// Checks the log against the evidence, and returns the loss that prevents a start, if any.
+/// `newest` is the last token of the log, or `None` if it has no segment.
 ///
 /// # Errors
 ///
@@ -37,7 +38,9 @@ pub fn find_log_loss(
         let had_log = File::Identity.read(files)?.is_some();
         return Ok(had_log.then(|| Error::Missing { file: "the write-ahead log".into() }));
     };
-    let durable = StorageIds::read(node, 0, files)?.epochs.durable();
+
+    let Some(ids) = StorageIds::read_existing(node, files)? else { return Ok(None) };
+    let durable = ids.epochs.durable();
     Ok((newest < durable).then_some(Error::Truncated { newest, durable }))
 }
 
@@ -48,7 +51,7 @@ pub(crate) fn accept_log_end(
     newest: Token,
     epoch: u64,
 ) -> Result<(), Error> {
-    let mut ids = StorageIds::read(node, 0, files)?;
+    let Some(mut ids) = StorageIds::read_existing(node, files)? else { return Ok(()) };
     if newest < ids.epochs.durable() {
         ids.end_epoch(epoch, newest);
         ids.store_changes(files)?;

@@ -22,9 +22,10 @@ use std::time::Duration;
 use transport::environment::ClusterVersions;
 use transport::{NodeId, Time, Token};
 
+use super::claim::Exclusion;
 use super::cluster_id::{ClusterId, Reported};
-use super::conflicts::{Exclusion, Storage};
-use super::epochs::{Epochs, Mark};
+use super::conflicts::Storage;
+use super::epochs::{Comparison, Epochs, Mark};
 use super::hello::{Credentials, Introduction};
 use super::{File, Files};
 use crate::Error;
@@ -39,42 +40,53 @@ pub(super) const PEERS_MAX: usize = 4_096;
 /// The content of the file `identity`, and the progress of writing it.
 #[derive(Clone, Debug)]
 pub(super) struct StorageIds {
+    /// The owner of the data directory.
     pub(super) node: NodeId,
+    /// The storage ID of this data directory, and its newest durable token. The token is not
+    /// stored: the log supplies it at each start.
     pub(super) own: Introduction,
+    /// The epochs of the local log. The current one is durable before its first record.
     pub(super) epochs: Epochs,
-    /// The cluster versions that this data directory requires.
+    /// The cluster versions that this data directory requires. They never decrease.
     pub(super) versions: ClusterVersions,
     /// The node created a single-node cluster, and was not imported, forked or forcibly recovered.
     pub(super) created_cluster_alone: bool,
-    /// The member that notified this node of its removal.
+    /// The member that notified this node of its removal. While it is set, the node does not start.
     removed_by: Option<NodeId>,
+    /// The cluster identity, which may not be durable yet: see [`Self::reported_cluster`].
     cluster: ClusterId,
+    /// Every peer that has passed the checks or was excluded. Only a fork removes entries.
     peers: BTreeMap<NodeId, Peer>,
     writes: Writes,
 }
 
+/// What this node has recorded about a peer.
 #[derive(Clone, Copy, Debug)]
 enum Peer {
+    /// It has passed the checks with this storage ID.
     Known {
         storage_id: u64,
+        /// It only advances, unless lost disks are allowed.
         mark: Mark,
-        /// The first revision with this storage ID.
+        /// The first revision with this storage ID. The peer is accepted once that is durable.
         since: u64,
     },
-    /// A forced recovery of this node has excluded it.
+    /// A forced recovery of this node has excluded it. It has no storage ID if they never met.
     Excluded { storage_id: Option<u64>, exclusion: Exclusion },
 }
 
 /// Write progress. Each change to the content increments the revision.
 #[derive(Clone, Debug, Default)]
 struct Writes {
+    /// The revision in memory. The content that was read at the start is revision 0.
     revision: u64,
+    /// The newest revision on disk. It never exceeds `revision`.
     durable: u64,
     /// The first revision with the random cluster ID.
     cluster_since: u64,
     /// The revision that is being written in the background.
     in_progress: Option<u64>,
-    /// When the next background write may begin.
+    /// When the next background write may begin. A change that must not wait resets it.
     due: Time,
 }
 
@@ -85,22 +97,30 @@ impl StorageIds {
         new_storage_id: u64,
         files: &mut dyn Files,
     ) -> Result<Self, Error> {
-        let mut ids = Self {
+        if let Some(ids) = Self::read_existing(node, files)? {
+            return Ok(ids);
+        }
+
+        Ok(Self {
             node,
-            own: Introduction { storage_id: new_storage_id, newest: 0 },
+            own: Introduction { storage_id: new_storage_id, newest: Token::NONE.0 },
             epochs: Epochs::default(),
             versions: ClusterVersions::default(),
             created_cluster_alone: false,
             removed_by: None,
             cluster: ClusterId::default(),
             peers: BTreeMap::new(),
-            writes: Writes::default(),
-        };
-        match File::Identity.read(files)? {
-            Some(bytes) => ids.decode(&bytes)?,
-            None => ids.writes.revision += 1,
-        }
-        Ok(ids)
+            // The new storage ID is a change that has yet to be stored.
+            writes: Writes { revision: 1, ..Writes::default() },
+        })
+    }
+
+    /// Reads the file, if it exists.
+    pub(super) fn read_existing(
+        node: NodeId,
+        files: &mut dyn Files,
+    ) -> Result<Option<Self>, Error> {
+        File::Identity.read(files)?.map(|bytes| Self::decode(node, &bytes)).transpose()
     }
 
     /// Begins an epoch after the records up to `newest`.
@@ -139,10 +159,11 @@ impl StorageIds {
     /// Moves a copied data directory to another cluster ID. It also gets a new storage ID, so that
     /// nodes running earlier releases reject it too. A removed node stays removed.
     pub(super) fn fork(&mut self, id: NonZeroU64, new_storage_id: u64) {
-        if self.cluster.random == id.get() {
+        if self.cluster.random == Some(id) {
             return;
         }
-        self.cluster.random = id.get();
+
+        self.cluster.random = Some(id);
         self.own.storage_id = new_storage_id;
         self.created_cluster_alone = false;
         self.peers.clear();
@@ -158,6 +179,7 @@ impl StorageIds {
                 self.peers.insert(*peer, Peer::Excluded { storage_id, exclusion });
             }
         }
+
         self.removed_by = None;
         self.created_cluster_alone = false;
         self.writes.revision += 1;
@@ -168,6 +190,7 @@ impl StorageIds {
         if self.newly_excluded().next().is_none() {
             return Ok(());
         }
+
         for peer in self.peers.values_mut() {
             if let Peer::Excluded { exclusion, .. } = peer {
                 *exclusion = Exclusion::ServedClients;
@@ -177,12 +200,14 @@ impl StorageIds {
         self.store_changes(files)
     }
 
+    /// Records that the member `by` has notified this node of its removal.
     pub(super) const fn mark_removed(&mut self, by: NodeId) {
         self.removed_by = Some(by);
         self.writes.revision += 1;
     }
 
-    /// Stores higher cluster versions.
+    /// Stores higher cluster versions. They are durable before the process advertises them, so that
+    /// a build that lacks them cannot start on this directory afterwards.
     pub(super) fn raise(
         &mut self,
         versions: ClusterVersions,
@@ -192,15 +217,18 @@ impl StorageIds {
         if raised == self.versions {
             return Ok(());
         }
+
         self.versions = raised;
         self.writes.revision += 1;
         self.store_changes(files)
     }
 
+    /// Updates the cluster identity. A change is written without delay.
     pub(super) fn set_cluster(&mut self, cluster: ClusterId) {
         if cluster == self.cluster {
             return;
         }
+
         self.writes.revision += 1;
         self.writes.due = Time::ZERO;
         if cluster.random != self.cluster.random {
@@ -210,14 +238,17 @@ impl StorageIds {
     }
 
     /// Records a peer that has passed the checks, and returns whether its storage ID is durable.
-    /// The peer must not be accepted until then.
+    /// The peer must not be accepted until then: after a crash, this node would not notice that the
+    /// peer has lost its disk.
     pub(super) fn remember(&mut self, peer: NodeId, storage_id: u64, storage: Storage) -> bool {
         let is_known = storage == Storage::Intact && self.peers.contains_key(&peer);
         if !is_known {
             if !self.peers.contains_key(&peer) && self.peers.len() >= PEERS_MAX {
                 return false;
             }
-            // A rolled-back peer keeps its storage ID, if lost disks are allowed.
+
+            // The peer is new, or lost disks are allowed. Its mark starts over in either case, but
+            // a rolled-back peer keeps its storage ID, which need not be stored again.
             self.writes.revision += 1;
             let since = match self.peers.get(&peer) {
                 Some(Peer::Known { storage_id: id, since, .. }) if *id == storage_id => *since,
@@ -226,6 +257,7 @@ impl StorageIds {
             self.peers.insert(peer, Peer::Known { storage_id, mark: Mark::default(), since });
         }
 
+        // The peer may be waiting for the write.
         self.writes.due = Time::ZERO;
         let durable = self.writes.durable;
         matches!(self.peers.get(&peer), Some(Peer::Known { since, .. }) if *since <= durable)
@@ -253,13 +285,17 @@ impl StorageIds {
 
     /// The content for a background write, if one is due.
     pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
-        self.deadline().filter(|due| *due <= now)?;
+        if now < self.deadline()? {
+            return None;
+        }
+
         debug_assert!(self.writes.in_progress.is_none(), "writes of the file never overlap");
         self.writes.in_progress = Some(self.writes.revision);
         self.writes.due = now + STORE_INTERVAL;
         Some(self.encode())
     }
 
+    /// Ends the background write. If it has failed, [`Self::begin_store`] repeats it.
     pub(super) fn end_store(&mut self, is_durable: bool) {
         let Some(revision) = self.writes.in_progress.take() else { return };
         if is_durable {
@@ -295,17 +331,22 @@ impl StorageIds {
     ) -> Option<Storage> {
         let Some((known, introduction)) = self.storage_id(peer).zip(credentials.introduction)
         else {
+            // The peer is unknown or uses link version 1, so there is nothing to compare.
             return Some(Storage::Intact);
         };
         if known != introduction.storage_id {
             return Some(Storage::Replaced);
         }
 
-        let has_lost_mark = match &credentials.epochs {
-            _ if introduction.newest < mark.token => true,
-            Some(epochs) => epochs.contradicts(mark)?,
-            None => false,
-        };
+        // The length of the log is not enough, because an old copy may have written new records.
+        let comparison = credentials.epochs.as_ref().map(|epochs| epochs.compare(mark));
+        let has_lost_mark = introduction.newest < mark.token
+            || match comparison {
+                Some(Comparison::Rewritten) => true,
+                Some(Comparison::Unreported) => return None,
+                // Before link version 5, a peer reports no epochs.
+                Some(Comparison::Consistent) | None => false,
+            };
         Some(if has_lost_mark { Storage::RolledBack } else { Storage::Intact })
     }
 
@@ -316,7 +357,7 @@ impl StorageIds {
     /// The cluster identity, without a random ID that is not durable.
     pub(super) const fn reported_cluster(&self) -> Reported {
         let is_storing = self.writes.cluster_since > self.writes.durable;
-        let random = if is_storing { 0 } else { self.cluster.random };
+        let random = if is_storing { None } else { self.cluster.random };
         Reported { id: ClusterId { random, ..self.cluster }, is_storing }
     }
 
@@ -325,6 +366,7 @@ impl StorageIds {
         self.peers.keys().copied().collect()
     }
 
+    /// Whether this node has recorded or excluded the peer.
     pub(super) fn knows(&self, peer: NodeId) -> bool {
         self.peers.contains_key(&peer)
     }
@@ -345,6 +387,7 @@ impl StorageIds {
         }
     }
 
+    /// `None` unless a forced recovery of this node has excluded the peer.
     pub(super) fn exclusion(&self, peer: NodeId) -> Option<Exclusion> {
         match *self.peers.get(&peer)? {
             Peer::Known { .. } => None,

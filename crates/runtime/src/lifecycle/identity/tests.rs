@@ -1,5 +1,6 @@
 //! Tests of the identity checks, and of compatibility with `identity` files from earlier releases.
 
+use super::ProcessState::{AwaitingPeers, Started};
 use super::*;
 use crate::lifecycle::hello::Proof;
 use crate::lifecycle::{File, MemoryFiles, cluster_id_in, files, fork};
@@ -46,17 +47,20 @@ fn indirectly_reached_members_are_not_awaited() {
     let members = [1, 2, 3].map(NodeId).to_vec();
     let cluster_view = ClusterIdentity { members, ..ClusterIdentity::default() };
     identity.observe(cluster_view.clone(), BootstrapConfig::default());
-    let claim = |has_begun| Claim::new(&cluster_view, has_begun, 0, NodeId(2));
+    let claim = |process| Claim::new(&cluster_view, process, None, NodeId(2));
 
     // After this greeting, node 3 connects to node 1 only.
-    identity.mark_reached(NodeId(1), Some(&claim(false)));
-    assert!(identity.handle_heartbeat(NodeId(1), &claim(false)));
+    identity.mark_reached(NodeId(1), Some(&claim(AwaitingPeers)));
+    assert!(identity.handle_heartbeat(NodeId(1), &claim(AwaitingPeers)));
     assert_eq!(identity.unreached(), [NodeId(3)]);
     assert!(
-        !identity.handle_heartbeat(NodeId(1), &Claim::new(&cluster_view, true, 9, NodeId(2))),
+        !identity.handle_heartbeat(
+            NodeId(1),
+            &Claim::new(&cluster_view, Started, NonZeroU64::new(9), NodeId(2))
+        ),
         "peer restores a different backup"
     );
-    assert!(identity.handle_heartbeat(NodeId(1), &claim(true)));
+    assert!(identity.handle_heartbeat(NodeId(1), &claim(Started)));
     assert_eq!(identity.unreached(), []);
 }
 
@@ -73,13 +77,16 @@ fn joiner_adopts_id_from_earlier_heartbeat() {
     };
 
     // The leader has stored the ID after the handshake, and before its first append arrives.
-    let identity = Some(Reported { id: ClusterId { random: 9, origin: 0 }, is_storing: false });
-    let claim = Claim { identity, ..Claim::new(&cluster_view, true, 0, NodeId(1)) };
+    let identity = Some(Reported {
+        id: ClusterId { random: NonZeroU64::new(9), origin: None },
+        is_storing: false,
+    });
+    let claim = Claim { identity, ..Claim::new(&cluster_view, Started, None, NodeId(1)) };
     assert!(joiner.handle_heartbeat(PEER, &claim));
-    assert_eq!(joiner.ids.cluster().random, 0);
+    assert_eq!(joiner.ids.cluster().random, None);
 
     joiner.observe(cluster_view, BootstrapConfig::default());
-    assert_eq!(joiner.ids.cluster().random, 9);
+    assert_eq!(joiner.ids.cluster().random, NonZeroU64::new(9));
 }
 
 #[test]
@@ -109,8 +116,10 @@ fn second_legacy_greeting_confirms_rollback() {
     let leading = ClusterIdentity { reign: Some((1, PEER)), ..idle.clone() };
     identity.observe(idle, BootstrapConfig::default());
 
-    let old =
-        Credentials { claim: Some(Claim::new(&leading, true, 0, NodeId(1))), ..credentials(7, 4) };
+    let old = Credentials {
+        claim: Some(Claim::new(&leading, Started, None, NodeId(1))),
+        ..credentials(7, 4)
+    };
     assert_eq!(identity.check_greeting(PEER, &old, Time::ZERO), Response::Later.into());
     let exit = identity.check_greeting(PEER, &old, Time::ZERO).exit;
     assert!(matches!(exit, Some(Error::PeerRolledBack { .. })), "{exit:?}");
@@ -140,7 +149,10 @@ fn second_cluster_files_still_decode() {
     let identity = include_bytes!("../../../tests/data/identity-founded-alone.bin");
     let mut files = MemoryFiles::from([(File::Identity, identity.to_vec())]);
     let ids = open(1, &mut files).unwrap().ids;
-    assert_eq!((ids.created_cluster_alone, ids.own.storage_id, ids.cluster().random), (true, 7, 5));
+    assert_eq!(
+        (ids.created_cluster_alone, ids.own.storage_id, ids.cluster().random),
+        (true, 7, NonZeroU64::new(5))
+    );
 
     let mut verdict = |line: &str| {
         files.insert(File::Verdict, line.into());
@@ -186,8 +198,8 @@ fn cluster_view(members: &[u32], is_founded: bool) -> ClusterIdentity {
 /// The greeting of a peer that has never connected to node 1.
 fn first_greeting(cluster_view: &ClusterIdentity) -> Credentials {
     Credentials {
-        claim: Some(Claim::new(cluster_view, true, 0, NodeId(1))),
-        proof: Some(Proof { known_storage_id: 0, nonce: 0 }),
+        claim: Some(Claim::new(cluster_view, Started, None, NodeId(1))),
+        proof: Some(Proof { known_storage_id: None, nonce: None }),
         ..credentials(7, 0)
     }
 }
@@ -210,7 +222,7 @@ fn unknown_empty_voter_is_rejected() {
 fn member_does_not_store_caller_that_expects_other_storage() {
     let mut single = open(1, &mut MemoryFiles::new()).unwrap();
     single.observe(cluster_view(&[1], true), BootstrapConfig::default());
-    let proof = Some(Proof { known_storage_id: 99, nonce: 0 });
+    let proof = Some(Proof { known_storage_id: NonZeroU64::new(99), nonce: None });
     greet(&mut single, &Credentials { proof, ..first_greeting(&cluster_view(&[1, 2, 3], true)) });
     assert!(!single.ids.knows(PEER));
 }
