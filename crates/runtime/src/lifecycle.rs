@@ -57,7 +57,7 @@ use transport::environment::{
 use transport::{NodeId, Time, Token, Warning};
 
 use crate::Error;
-use crate::bootstrap::{Assignment, View, Waiting};
+use crate::bootstrap::Assignment;
 use crate::phrases::{ID_UNSTATED, id_unstated};
 use clocks::Clocks;
 use connections::Connection;
@@ -78,22 +78,32 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub struct Lifecycle {
     settings: Settings,
     random: Seeded,
+    /// The monotonic clock. It never goes back, and all timers use it.
     now: Time,
+    /// The wall clock. It is used only to measure the clock offsets of peers.
     wall: Time,
     phase: Phase,
-    /// `None` if the node is configured with an ID.
+
+    /// The bootstrap by name. `None` if the node is configured with an ID.
     discovery: Option<Discovery>,
-    /// `None` if the node is still searching.
+    /// `None` until [`open`](Self::open), while the node has no ID.
     identity: Option<Identity>,
+
+    /// The peers that this node dials.
     links: Links,
+    /// Every connection that is not closed: inbound, outbound, and those of queries.
     connections: BTreeMap<ConnectionId, Connection>,
+    /// The number of connections so far, which is also the ID of the newest.
     connection_count: u64,
     /// Inbound connections that were closed for malformed data.
     malformed_count: u64,
+    /// When heartbeats are next sent, to all peers at once.
     next_heartbeat: Time,
     clocks: Clocks,
+
     /// When each kind of warning was last issued.
     last_warned_at: BTreeMap<&'static str, Time>,
+    /// The actions that the environment has yet to take. [`Action::Store`] is never queued.
     actions: VecDeque<Action>,
 }
 
@@ -143,6 +153,7 @@ pub enum Action {
     Exit(Error),
 }
 
+/// The phases of the [module](self)'s table. `since` is when the phase began.
 #[derive(Clone, Debug)]
 enum Phase {
     Searching,
@@ -153,6 +164,7 @@ enum Phase {
     Running {
         since: Time,
     },
+    /// [`Action::Exit`] was issued with this error. Timers and received data are ignored.
     Exited(Error),
 }
 
@@ -247,11 +259,11 @@ impl Lifecycle {
         // admitted it.
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
         identity.expect_cluster(admitting);
+
         if let Some(discovery) = &mut self.discovery {
             // A backup that was configured after the cluster was created is not its origin.
             let began_empty = Origin::of(identity.ids.cluster().origin) == Origin::Empty;
-            discovery.machine.origin =
-                if began_empty { 0 } else { zero_as_none::encode(identity.required_backup()) };
+            discovery.set_backup(if began_empty { None } else { identity.required_backup() });
         }
 
         self.links.configure(&self.settings.peers);
@@ -272,6 +284,7 @@ impl Lifecycle {
         if cluster_view.members.len() > 1 {
             self.warn_if_id_unconfigured();
         }
+
         let Some(identity) = &mut self.identity else { return };
         if let Some(discovery) = &mut self.discovery {
             discovery.observe_cluster(&cluster_view);
@@ -286,14 +299,6 @@ impl Lifecycle {
         }
     }
 
-    /// Updates the view from a [`Cluster`](crate::bootstrap::Cluster), unless the process reports
-    /// its peers.
-    pub(crate) fn observe_view(&mut self, view: View) {
-        if let Some(discovery) = self.discovery.as_mut().filter(|_| self.links.reported.is_none()) {
-            discovery.observe_view(view);
-        }
-    }
-
     /// Whether the process may start now. Call it until it returns `true`.
     ///
     /// # Errors
@@ -303,6 +308,7 @@ impl Lifecycle {
         if !matches!(self.phase, Phase::AwaitingPeers { .. }) || !self.awaited().is_empty() {
             return Ok(false);
         }
+
         if let Some(identity) = &mut self.identity {
             identity.begin_process(files)?;
         }
@@ -325,9 +331,12 @@ impl Lifecycle {
         bootstrap_config: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
-        let Some(identity) = self.identity.as_mut().filter(|it| !it.has_log()) else {
+        let Some(identity) = &mut self.identity else { return Ok(()) };
+        if identity.has_log() {
             return Ok(());
-        };
+        }
+
+        // A log without a durable origin could link to the log of another backup after a crash.
         identity.begin_log(cluster_view, bootstrap_config);
         identity.ids.store_changes(files)?;
         self.share_cluster_id();
@@ -376,7 +385,8 @@ impl Lifecycle {
             }
         }
 
-        // A directory that was emptied must not get its identity back for this.
+        // Record where the log ends, so that the next start notices if it was shortened. A directory
+        // that was emptied must not get its identity back for this.
         if matches!(files.read(File::Identity), Ok(Some(_))) {
             let newest = Token(identity.ids.own.newest);
             identity.ids.end_epoch(self.random.choose(u64::MAX), newest);
@@ -406,15 +416,18 @@ impl Lifecycle {
     /// The time at which the next [`tick`](Self::tick) is due.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
-        let phase_end = match self.phase {
+        let phase_timeout = match self.phase {
             Phase::Exited(_) => return None,
             Phase::Searching => None,
             Phase::AwaitingPeers { since } => Some(since + EXCLUDED_PEERS_TIMEOUT),
             Phase::Running { since } => Some(since + PEER_CHECK_TIMEOUT),
         };
+        // A phase can outlast its timeout, which is then no longer a deadline.
+        let phase_timeout = phase_timeout.filter(|timeout| *timeout > self.now);
+
         let loss = self.identity.as_ref().and_then(|identity| identity.unconfirmed_loss(self.now));
         let deadlines = [
-            phase_end.filter(|end| *end > self.now),
+            phase_timeout,
             self.connection_deadline(),
             self.links.deadline(),
             self.identity.as_ref().and_then(|identity| identity.ids.deadline()),
@@ -435,7 +448,9 @@ impl Lifecycle {
 
         // Encode the file as late as possible, so that a queued background write cannot overwrite a
         // newer blocking write.
-        if let Some(bytes) = self.identity.as_mut().and_then(|it| it.ids.begin_store(self.now)) {
+        if let Some(identity) = &mut self.identity
+            && let Some(bytes) = identity.ids.begin_store(self.now)
+        {
             return Some(Action::Store(File::Identity, bytes));
         }
         let bytes = self.discovery.as_mut()?.begin_store(self.now)?;
@@ -444,7 +459,8 @@ impl Lifecycle {
 
     /// Handles the result of an [`Action::Store`]. A failed write is retried later.
     pub fn stored(&mut self, file: File, result: io::Result<()>) {
-        if let Some(error) = result.as_ref().err().filter(|_| self.identity.is_some()) {
+        let has_node_id = self.identity.is_some();
+        if has_node_id && let Err(error) = &result {
             let text = format!(
                 "the file `{}` cannot be written: {error}. Until it can, no node can join, and the rollback of a peer may go unnoticed",
                 file.name()
@@ -452,31 +468,29 @@ impl Lifecycle {
             self.warn(Warning::new("write-failed", text));
         }
 
-        match (file, &mut self.identity, &mut self.discovery) {
-            (File::Identity, Some(identity), _) => {
-                let was_storing = identity.ids.reported_cluster().is_storing;
+        match file {
+            File::Identity => {
+                let Some(identity) = &mut self.identity else { return };
+                let was_storing_id = identity.ids.reported_cluster().is_storing;
                 identity.ids.end_store(result.is_ok());
+
                 // Propagate a new cluster ID immediately, because this node may be lost or removed.
-                if was_storing && result.is_ok() {
+                if was_storing_id && result.is_ok() {
                     self.next_heartbeat = self.now;
                 }
                 self.share_cluster_id();
             }
-            (File::Member, identity, Some(discovery)) => {
+            File::Member => {
+                let Some(discovery) = &mut self.discovery else { return };
                 discovery.end_store(result.is_ok(), self.now);
+
                 // A full disk must not stop a member, but it prevents an empty node from starting.
-                if let (Err(error), None) = (result, identity) {
+                if !has_node_id && let Err(error) = result {
                     self.exit(file.write_error(error));
                 }
             }
-            _ => {}
-        }
-    }
-
-    /// Handles the outcome of an [`Action::Change`].
-    pub fn changed(&mut self, outcome: Result<NodeId, String>) {
-        if let Some(discovery) = &mut self.discovery {
-            discovery.end_change(outcome);
+            // It is never written in the background.
+            File::Verdict => {}
         }
     }
 
@@ -486,11 +500,15 @@ impl Lifecycle {
         let (Phase::Running { since }, Some(identity)) = (&self.phase, &self.identity) else {
             return false;
         };
-        // Without messages, a new node can neither vote nor win an election.
+
+        // A new node that may have lost its disk must neither vote nor win an election, and without
+        // messages it cannot.
         if !identity.has_log() && identity.unconfirmed_loss(self.now).is_some() {
             return false;
         }
 
+        // The checking phase: a peer that had records may have been rolled back, which its first
+        // handshake would show.
         let has_known_records = |peer| identity.ids.mark(peer).token > 0;
         self.now >= *since + PEER_CHECK_TIMEOUT || !self.links.opening().any(has_known_records)
     }
@@ -502,18 +520,22 @@ impl Lifecycle {
             return Vec::new();
         };
 
-        // In a bootstrap by name, all initial members have already responded, and one may have
-        // failed since.
+        // A new node waits for all initial members, or it could create a second cluster. In a
+        // bootstrap by name, they have already responded, and one may have failed since.
         let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unreached() };
         if awaited.is_empty() {
             awaited.extend(identity.unconfirmed_loss(self.now).map(|report| report.caller));
         }
 
+        // An excluded peer may have been recovered too. If this node must exit for that, it has to
+        // learn it before it serves clients.
         if self.now < *since + EXCLUDED_PEERS_TIMEOUT {
             awaited.extend(self.links.opening().filter(|peer| identity.ids.is_excluded(*peer)));
+
             // This node may have no address for a peer that joined late, so wait for that peer to
             // dial.
-            let unaddressed = identity.ids.newly_excluded().filter(|it| !self.links.contains(*it));
+            let unaddressed =
+                identity.ids.newly_excluded().filter(|peer| !self.links.contains(*peer));
             awaited.extend(unaddressed);
         }
         awaited
@@ -525,7 +547,7 @@ impl Lifecycle {
         self.identity.as_ref()?.ids.reported_cluster().id.random
     }
 
-    /// The encoded [`Origin`] of the cluster.
+    /// The encoded [`Origin`] of the cluster, which is 0 if it is unknown.
     #[must_use]
     pub fn origin(&self) -> u64 {
         let origin = self.identity.as_ref().and_then(|identity| identity.ids.cluster().origin);
@@ -544,29 +566,10 @@ impl Lifecycle {
         self.discovery.as_ref().is_none_or(Discovery::has_joined)
     }
 
-    /// Why the bootstrap by name is not complete.
-    #[must_use]
-    pub fn waiting(&self) -> Option<&Waiting> {
-        self.discovery.as_ref()?.machine.waiting.as_ref()
-    }
-
-    /// The addresses of the members according to the bootstrap by name, this node included.
-    #[must_use]
-    pub fn members(&self) -> &[(NodeId, String)] {
-        self.discovery.as_ref().map_or(&[], |discovery| &discovery.machine.state.peers)
-    }
-
     /// Sets whether messages are queued behind slow work. Heartbeats are then too old to measure
     /// clock offsets.
     pub(crate) const fn set_backlog(&mut self, has_backlog: bool) {
         self.clocks.has_backlog = has_backlog;
-    }
-
-    /// Passes the cluster ID to the bootstrap, for its queries and reports.
-    fn share_cluster_id(&mut self) {
-        if let (Some(id), Some(discovery)) = (self.cluster_id(), &mut self.discovery) {
-            discovery.machine.state.cluster_id = id.get();
-        }
     }
 
     /// Warns once a minute while the cluster has an ID, and the configuration lacks it.
@@ -597,6 +600,7 @@ impl Lifecycle {
         self.last_warned_at.remove(kind);
     }
 
+    /// Stops the node. Only the first error counts.
     fn exit(&mut self, error: Error) {
         if !matches!(self.phase, Phase::Exited(_)) {
             self.phase = Phase::Exited(error.clone());

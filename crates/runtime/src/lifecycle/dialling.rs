@@ -259,7 +259,7 @@ impl Lifecycle {
 
         let mut listeners = Vec::from_iter(node.zip(self.own_listener()));
         listeners.extend(self.links.up().map(|link| (link.peer, link.dialled().clone())));
-        let name = self.discovery.as_ref().map(|discovery| discovery.machine.address.clone());
+        let name = self.discovery.as_ref().map(|discovery| discovery.address().to_owned());
         Addresses { name, listeners }
     }
 
@@ -290,7 +290,7 @@ impl Lifecycle {
 
     fn own_listener(&self) -> Option<String> {
         match &self.discovery {
-            Some(discovery) => Some(discovery.listener_of(&discovery.machine.address)),
+            Some(discovery) => Some(discovery.listener_of(discovery.address())),
             None => self.settings.address.clone(),
         }
     }
@@ -298,7 +298,7 @@ impl Lifecycle {
     /// The initial member and link addresses that belong to neither this node nor a connected peer.
     fn vacant_addresses(&self) -> BTreeSet<String> {
         let mut vacant: BTreeSet<String> = match &self.discovery {
-            Some(it) => it.machine.state.list.iter().map(|name| it.listener_of(name)).collect(),
+            Some(discovery) => discovery.initial_listeners().collect(),
             None => self.links.configured.values().cloned().collect(),
         };
         vacant.extend(self.links.links.iter().map(|link| link.address.clone()));

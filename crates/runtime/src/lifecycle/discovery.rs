@@ -9,14 +9,16 @@
 //! | is the leader | the address of a joining node, before each membership change |
 //!
 //! A connection carries one query and one report. The response is immediate: the leader queues a
-//! join request, and a later query fetches the verdict. Reports and requests contain only durable
-//! state.
+//! join request, and a later query fetches the verdict: see `admissions`. Reports and requests
+//! contain only durable state.
 //!
 //! An empty node listens for [`LISTEN_MIN`] before it or its peers create a cluster, and before it
 //! joins one with another list. A member with another list and the same cluster name only blocks
 //! the creation, until [`CALLER_TIMEOUT`] after its last query.
 
-use std::collections::{BTreeSet, VecDeque};
+mod admissions;
+
+use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -28,12 +30,16 @@ use super::claim;
 use super::connections::{QUERY_DIAL_TIMEOUT, State as ConnectionState};
 use super::dialling::BACKOFF_MAX;
 use super::hello::Greeting;
-use super::{Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_INTERVAL, differ};
+use super::{
+    Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_INTERVAL, differ, zero_as_none,
+};
 use crate::Error;
 use crate::bootstrap::machine::{ADDRESSES_MAX, Machine, Query, Reply, Report, Stage, State};
 use crate::bootstrap::text::{LINE_BYTES_MAX, QUERY, is_address};
 use crate::bootstrap::{Assignment, View, Waiting};
+use admissions::{Admissions, Verdict};
 
+/// The pause between two rounds of a node that is not a member yet.
 const ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an empty node listens before it creates a cluster. The members of an existing cluster
 /// dial it twice in that time.
@@ -44,8 +50,6 @@ const CALLER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before the first warning, and before one with a new reason, since nodes start at
 /// different times.
 const WARNING_DELAY: Duration = Duration::from_secs(3);
-/// The maximum number of requests, and of verdicts, that a leader keeps.
-const REQUESTS_MAX: usize = 64;
 
 /// The configuration of a bootstrap by name: see
 /// [`Bootstrap::open`](crate::bootstrap::Bootstrap::open).
@@ -59,75 +63,122 @@ pub struct Names {
     pub peer_address: fn(&str) -> String,
 }
 
+/// The bootstrap by name of one node. It keeps running after the node has become a member.
 #[derive(Clone, Debug)]
 pub(super) struct Discovery {
-    pub(super) machine: Machine,
+    /// Makes the decisions. Its state may be ahead of `durable`.
+    machine: Machine,
+    /// See [`Names::peer_address`].
     peer_address: fn(&str) -> String,
-    /// A checksum of the cluster name.
-    cluster: u32,
+    /// A checksum of the cluster name, which every query and report carries.
+    name_checksum: u32,
+    /// When the node began to listen.
     started: Time,
 
     /// The content of the file `member`.
     durable: State,
+    /// The state that is being written in the background. Writes never overlap.
     storing: Option<State>,
+    /// The earliest time of the next write. Only a failed write postpones it.
     next_store: Time,
 
-    /// The replies of the current round, in the order of its targets.
+    /// The round in progress: for each of its targets, in order, the reply once it has arrived.
     round: Option<Vec<Option<Reply>>>,
+    /// The earliest time of the next round.
     next_round: Time,
 
-    /// The view of the running process, without its links.
+    /// The last view of the members. `None` until the process runs and reports one.
     view: Option<View>,
+    /// Whether the log of the process has entries.
     has_log: bool,
-    /// The commit index when the process was last a follower, and whether it has advanced since.
+    /// The commit index when the process was last seen not to lead.
     commit_as_follower: u64,
+    /// Whether the process leads, and its commit index has passed `commit_as_follower`.
     has_committed_as_leader: bool,
     /// The peers that have advertised their addresses on a link that is still up.
     advertised: BTreeSet<NodeId>,
 
-    /// Pending join requests, at most one per token.
-    requests: VecDeque<Query>,
-    /// The progress of the first request.
-    admission: Admission,
-    verdicts: VecDeque<(Query, Result<Stage, String>)>,
+    /// The join requests that this node has received as the leader.
+    admissions: Admissions,
 
-    /// The waiting reason in the last warning, and the time of that warning.
+    /// The waiting reason in the last warning.
     warned: Option<Waiting>,
+    /// The time of that warning, or `started` before the first.
     warned_at: Time,
 }
 
 /// A query in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Exchange {
+    /// The encoded query, which is sent once the connection is established.
     pub(super) line: String,
+    /// The address of the queried node, as it is listed.
     target: String,
     purpose: Purpose,
 }
 
+/// A query for the list of a member that has queried this node: see [`Purpose::Callback`].
+struct Callback {
+    query: Query,
+    caller: String,
+}
+
+/// What the report of an [`Exchange`] is used for.
 #[derive(Clone, Copy, Debug)]
 enum Purpose {
     /// The target has this index in the current round.
     Round(usize),
-    /// The report is not needed.
+    /// The query tells an empty node of this cluster. The report is not needed.
     Notification,
     /// Fetches the initial member list of a node whose query omitted it, as queries from earlier
     /// releases do.
     Callback,
+    /// Verifies that the sender of the first join request responds at its address.
     Admission,
 }
 
-#[derive(Clone, Debug)]
-enum Admission {
-    Idle,
-    Verifying,
-    Changing(Change),
-}
-
 impl Lifecycle {
+    /// Handles the outcome of an [`Action::Change`].
+    pub fn changed(&mut self, outcome: Result<NodeId, String>) {
+        if let Some(discovery) = &mut self.discovery {
+            discovery.admissions.end_change(outcome);
+        }
+    }
+
+    /// Why the bootstrap by name is not complete.
+    #[must_use]
+    pub fn waiting(&self) -> Option<&Waiting> {
+        self.discovery.as_ref()?.machine.waiting.as_ref()
+    }
+
+    /// The addresses of the members according to the bootstrap by name, this node included.
+    #[must_use]
+    pub fn members(&self) -> &[(NodeId, String)] {
+        self.discovery.as_ref().map_or(&[], |discovery| &discovery.machine.state.peers)
+    }
+
+    /// Updates the view from a [`Cluster`](crate::bootstrap::Cluster), unless the process reports
+    /// its peers.
+    pub(crate) fn observe_view(&mut self, view: View) {
+        if self.links.reported.is_none()
+            && let Some(discovery) = &mut self.discovery
+        {
+            discovery.observe_view(view);
+        }
+    }
+
+    /// Passes the durable cluster ID to the bootstrap, for its queries and reports. It replaces the
+    /// ID in the file `member`, which a fork does not update.
+    pub(super) fn share_cluster_id(&mut self) {
+        if let (Some(id), Some(discovery)) = (self.cluster_id(), &mut self.discovery) {
+            discovery.set_cluster_id(id);
+        }
+    }
+
     /// Begins the queries that are due, and warns of a long wait.
     pub(super) fn advance_discovery(&mut self) {
         let now = self.now;
-        if self.discovery.as_ref().is_some_and(|it| it.is_round_due(now)) {
+        if self.discovery.as_ref().is_some_and(|discovery| discovery.is_round_due(now)) {
             self.share_peers();
             self.reconcile_links();
             self.begin_round();
@@ -135,8 +186,9 @@ impl Lifecycle {
 
         let Some(discovery) = &mut self.discovery else { return };
         self.actions.extend(discovery.warning(now).map(Action::Warn));
-        if let Some(query) = discovery.begin_admission() {
-            let target = query.address.clone();
+
+        if let Some(request) = discovery.admissions.begin() {
+            let target = request.address.clone();
             let query = discovery.machine.query(discovery.has_log);
             self.begin_exchange(&query, target, Purpose::Admission);
         }
@@ -159,9 +211,11 @@ impl Lifecycle {
 
     /// Whether the first bytes of a connection may be a query. Greetings never have this prefix.
     pub(super) fn is_query(&self, bytes: &[u8]) -> bool {
-        self.discovery.is_some() && bytes.iter().zip(QUERY.as_bytes()).all(|(a, b)| a == b)
+        self.discovery.is_some()
+            && bytes.iter().zip(QUERY.as_bytes()).all(|(byte, expected)| byte == expected)
     }
 
+    /// Responds to a query once its line is complete, and closes the connection.
     pub(super) fn receive_query(
         &mut self,
         id: ConnectionId,
@@ -170,7 +224,7 @@ impl Lifecycle {
         let Some((line, discovery)) = take_line(bytes).zip(self.discovery.as_mut()) else {
             return Ok(());
         };
-        let Some((cluster, query)) = Query::decode(line) else {
+        let Some((name_checksum, query)) = Query::decode(line) else {
             self.malformed_count += 1;
             self.close_connection(id, "");
             return Ok(());
@@ -178,29 +232,29 @@ impl Lifecycle {
 
         let mut report = discovery.report(self.now);
         let is_foreign = differ(query.cluster_id, discovery.machine.cluster_id());
-        let has_same_name = cluster == discovery.cluster;
+        let has_same_name = name_checksum == discovery.name_checksum;
         let warning = (has_same_name && is_foreign && query.is_member).then(|| {
             let text =
                 "belongs to another cluster of the same name, which lists this node's address";
             Warning::new("foreign-cluster", format_args!("{} {text}", query.address))
         });
 
+        // The query of another cluster changes nothing. Otherwise this node could admit a node for
+        // which that cluster has reserved an ID.
         let mut callback = None;
         if has_same_name && !is_foreign {
-            let machine = &mut discovery.machine;
-            if query.is_member && !machine.state.stage.is_added() {
-                let Query { ref address, list_checksum, cluster_id, .. } = query;
-                machine.handle_caller(address, list_checksum, cluster_id, self.now);
-                callback = (list_checksum == 0).then(|| (machine.query(false), address.clone()));
-            }
+            callback = discovery.handle_caller(&query, self.now);
             report.verdict = discovery.handle_query(query);
         }
 
-        self.actions.push_back(Action::Send(id, report.encode(discovery.cluster).into_bytes()));
+        self.actions
+            .push_back(Action::Send(id, report.encode(discovery.name_checksum).into_bytes()));
         self.close_connection(id, "");
-        warning.into_iter().for_each(|warning| self.warn(warning));
+        if let Some(warning) = warning {
+            self.warn(warning);
+        }
 
-        if let Some((query, caller)) = callback
+        if let Some(Callback { query, caller }) = callback
             && self.connections.len() < ADDRESSES_MAX
         {
             self.begin_exchange(&query, caller, Purpose::Callback);
@@ -208,6 +262,7 @@ impl Lifecycle {
         Ok(())
     }
 
+    /// Ends an exchange once the line of its report is complete.
     pub(super) fn receive_report(
         &mut self,
         id: ConnectionId,
@@ -217,7 +272,7 @@ impl Lifecycle {
             return Ok(());
         };
         let report = match Report::decode(line) {
-            Some((cluster, report)) if cluster == discovery.cluster => Ok(report),
+            Some((name_checksum, report)) if name_checksum == discovery.name_checksum => Ok(report),
             Some(_) => Err("it has another cluster name".to_owned()),
             None => Err("its response is not a report".to_owned()),
         };
@@ -238,15 +293,18 @@ impl Lifecycle {
         else {
             return;
         };
+
         if greeting.hello.cluster == self.settings.cluster
             && claim.stage == claim::Stage::Member
             && !greeting.is_guess
         {
             let caller = format!("node {}", greeting.hello.source.0);
+            // The machine takes 0 for an unknown list checksum, and for an unknown cluster ID.
             discovery.machine.handle_caller(&caller, 0, 0, self.now);
         }
     }
 
+    /// Handles the report of an exchange, or the reason why there is none.
     pub(super) fn end_exchange(&mut self, exchange: Exchange, report: Result<Report, String>) {
         if matches!(exchange.purpose, Purpose::Admission) {
             // The member with the same address may have connected since the last round.
@@ -272,6 +330,7 @@ impl Lifecycle {
         }
     }
 
+    /// Queries the addresses that the first three rows of the module's table name.
     fn begin_round(&mut self) {
         let Some(discovery) = &mut self.discovery else { return };
         let machine = &discovery.machine;
@@ -281,13 +340,14 @@ impl Lifecycle {
         if machine.needs_round(discovery.view.as_ref()) {
             let targets = machine.targets();
             let queries: Vec<_> =
-                targets.iter().map(|it| machine.query_for(it, discovery.has_log)).collect();
+                targets.iter().map(|target| machine.query_for(target, discovery.has_log)).collect();
             discovery.round = Some(vec![None; targets.len()]);
             for (position, (target, query)) in targets.into_iter().zip(queries).enumerate() {
                 self.begin_exchange(&query, target, Purpose::Round(position));
             }
         } else if discovery.has_log {
-            let query = machine.query(true);
+            // Without these queries, empty initial members could create a second cluster.
+            let query = machine.query(discovery.has_log);
             let members = discovery.view.as_ref().map_or(&[][..], |view| &view.members);
             for target in machine.unconnected_addresses(members, connected) {
                 if !self.is_querying(&target) {
@@ -300,21 +360,21 @@ impl Lifecycle {
     fn begin_exchange(&mut self, query: &Query, target: String, purpose: Purpose) {
         let Some(discovery) = &self.discovery else { return };
         let listener = discovery.listener_of(&target);
-        let exchange = Exchange { line: query.encode(discovery.cluster), target, purpose };
+        let exchange = Exchange { line: query.encode(discovery.name_checksum), target, purpose };
         let id = self.add_connection(ConnectionState::Querying(exchange), QUERY_DIAL_TIMEOUT);
         self.actions.push_back(Action::Dial(id, listener));
     }
 
     fn is_querying(&self, target: &str) -> bool {
         self.connections.values().any(|connection| {
-            matches!(&connection.state, ConnectionState::Querying(it) if it.target == target)
+            matches!(&connection.state, ConnectionState::Querying(query) if query.target == target)
         })
     }
 }
 
 impl Discovery {
     /// Reads the file `member`, and updates it from the configuration. An empty data
-    /// directory gets `token`.
+    /// directory gets `token`. [`Self::configure`] must follow.
     pub(super) fn open(
         names: Names,
         log_owner: Option<NodeId>,
@@ -326,8 +386,11 @@ impl Discovery {
             Some(line) => Some(State::decode(&line).ok_or_else(|| File::Member.damaged())?),
             None => None,
         };
+
         let mut state = stored.clone().unwrap_or(State { token, ..State::default() });
-        if let Some(owner) = log_owner.filter(|owner| state.stage.id() != Some(*owner)) {
+        if let Some(owner) = log_owner
+            && state.stage.id() != Some(owner)
+        {
             // The node was configured with an ID before.
             state = State { token, stage: Stage::Member(owner), ..State::default() };
         }
@@ -342,7 +405,7 @@ impl Discovery {
             durable: machine.state.clone(),
             machine,
             peer_address: names.peer_address,
-            cluster: 0,
+            name_checksum: 0,
             started: now,
             storing: None,
             next_store: now,
@@ -353,20 +416,28 @@ impl Discovery {
             commit_as_follower: 0,
             has_committed_as_leader: false,
             advertised: BTreeSet::new(),
-            requests: VecDeque::new(),
-            admission: Admission::Idle,
-            verdicts: VecDeque::new(),
+            admissions: Admissions::default(),
             warned: None,
             warned_at: now,
         })
     }
 
     pub(super) fn configure(&mut self, settings: &Settings) {
-        self.cluster = crc32fast::hash(settings.cluster.as_bytes());
-        self.machine.configured_cluster = settings.cluster_id.map_or(0, NonZeroU64::get);
+        self.name_checksum = crc32fast::hash(settings.cluster.as_bytes());
+        self.machine.configured_cluster = zero_as_none::encode(settings.cluster_id);
         self.machine.origin = settings.origin;
     }
 
+    /// Sets the backup that this node reports to the other initial members.
+    pub(super) const fn set_backup(&mut self, backup: Option<NonZeroU64>) {
+        self.machine.origin = zero_as_none::encode(backup);
+    }
+
+    const fn set_cluster_id(&mut self, id: NonZeroU64) {
+        self.machine.state.cluster_id = id.get();
+    }
+
+    /// Applies the state of the process's log, and of its leadership.
     pub(super) fn observe_cluster(&mut self, cluster_view: &ClusterIdentity) {
         self.has_log = cluster_view.is_founded;
         if cluster_view.is_founded && cluster_view.was_member {
@@ -374,15 +445,17 @@ impl Discovery {
         }
 
         let own = self.machine.state.stage.id();
-        if cluster_view.reign.is_none_or(|(_, leader)| Some(leader) != own) {
+        let is_leader = cluster_view.reign.is_some_and(|(_, leader)| Some(leader) == own);
+        if !is_leader {
             self.commit_as_follower = cluster_view.commit;
         }
         self.has_committed_as_leader = cluster_view.commit > self.commit_as_follower;
     }
 
-    pub(super) fn observe_view(&mut self, view: View) {
+    fn observe_view(&mut self, view: View) {
         // A learner can be elected while its promotion is uncommitted, and then lose both the
-        // leadership and the promotion.
+        // leadership and the promotion. If it counted as a member, it would never request the
+        // promotion again.
         let is_tentative = self.has_log && !self.has_committed_as_leader;
         if is_tentative && view.leader == self.machine.state.stage.id() {
             self.machine.observe(&View { leader: None, ..view.clone() });
@@ -398,6 +471,7 @@ impl Discovery {
         if !is_member || !is_address(name) {
             return false;
         }
+
         self.advertised.insert(peer);
         self.machine.state.correct_address(peer, name)
     }
@@ -411,6 +485,7 @@ impl Discovery {
         Some(self.machine.state.encode().into_bytes())
     }
 
+    /// Ends the background write. A failed one is repeated after a pause.
     pub(super) fn end_store(&mut self, is_durable: bool, now: Time) {
         match self.storing.take() {
             Some(state) if is_durable => self.durable = state,
@@ -418,26 +493,24 @@ impl Discovery {
         }
     }
 
-    pub(super) fn end_change(&mut self, outcome: Result<NodeId, String>) {
-        if let Admission::Changing(change) = &self.admission {
-            let verdict = outcome.map(|id| Stage::after(change, id)).transpose();
-            self.end_admission(verdict);
-        }
-    }
-
     pub(super) fn deadline(&self) -> Option<Time> {
-        if matches!(self.admission, Admission::Idle) && !self.requests.is_empty() {
+        if self.admissions.is_due() {
             return Some(Time::ZERO);
         }
+
+        // No round begins until a new stage is durable.
         if self.machine.state.stage != self.durable.stage {
             return self.storing.is_none().then_some(self.next_store);
         }
         self.round.is_none().then_some(self.next_round)
     }
 
+    /// The ID and the initial membership of this node, once they are durable.
     pub(super) fn assignment(&self) -> Option<Assignment> {
         let State { stage, initial_tokens, peers, .. } = &self.durable;
         let id = stage.id()?;
+
+        // The initial members are numbered by their position in the list, from 1.
         let initial_members = (1..).map(NodeId).take(initial_tokens.len()).collect();
         Some(Assignment { id, initial_members, members: peers.clone() })
     }
@@ -451,8 +524,24 @@ impl Discovery {
         NonZeroU64::new(self.durable.cluster_id)
     }
 
+    /// The address of this node, as it is listed.
+    pub(super) fn address(&self) -> &str {
+        &self.machine.address
+    }
+
+    /// The `host:port` at which the node with a listed address accepts links.
     pub(super) fn listener_of(&self, address: &str) -> String {
         (self.peer_address)(address)
+    }
+
+    /// The listeners of the initial members.
+    pub(super) fn initial_listeners(&self) -> impl Iterator<Item = String> {
+        self.machine.state.list.iter().map(|address| self.listener_of(address))
+    }
+
+    #[cfg(test)]
+    pub(super) const fn machine_mut(&mut self) -> &mut Machine {
+        &mut self.machine
     }
 
     fn is_round_due(&self, now: Time) -> bool {
@@ -460,6 +549,7 @@ impl Discovery {
         self.next_round <= now && self.round.is_none() && is_durable
     }
 
+    /// Records the reply of one target. The last reply of a round ends it, and steps the machine.
     fn handle_reply(&mut self, position: usize, reply: Reply, now: Time) {
         let Some(round) = &mut self.round else { return };
         round[position] = Some(reply);
@@ -470,10 +560,12 @@ impl Discovery {
         self.machine.is_listening = self.is_listening(now);
         self.machine.unknown_callers.retain(|_, last_call| now < *last_call + CALLER_TIMEOUT);
         self.machine.step(&round.into_iter().flatten().collect::<Vec<_>>());
+
         let is_member = matches!(self.machine.state.stage, Stage::Member(_));
         self.next_round = now + if is_member { BACKOFF_MAX } else { ROUND_INTERVAL };
     }
 
+    /// Whether an existing cluster may not have dialled this node yet.
     fn is_listening(&self, now: Time) -> bool {
         now < self.started + LISTEN_MIN
     }
@@ -492,71 +584,72 @@ impl Discovery {
         leader.is_some() && leader == self.durable.stage.id()
     }
 
-    /// Queues the request in a query unless it has succeeded, and returns its last verdict.
-    fn handle_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
+    /// Records the query of a member while this node has not been added to a cluster. Returns a
+    /// query for that member's list, if it has omitted the checksum.
+    fn handle_caller(&mut self, query: &Query, now: Time) -> Option<Callback> {
+        let machine = &mut self.machine;
+        let is_relevant = query.is_member && !machine.state.stage.is_added();
+        if !is_relevant {
+            return None;
+        }
+        machine.handle_caller(&query.address, query.list_checksum, query.cluster_id, now);
+
+        let lacks_checksum = query.list_checksum == 0;
+        let is_member = false;
+        lacks_checksum
+            .then(|| Callback { query: machine.query(is_member), caller: query.address.clone() })
+    }
+
+    /// Submits the join request in a query, if it is for this leader. Returns its last verdict.
+    fn handle_query(&mut self, query: Query) -> Option<Verdict> {
         if !query.is_request_to(self.durable.token) || !self.is_leader() {
             return None;
         }
 
         // Earlier releases omit the recipient. Ignore a request for a specific cluster ID while
         // this cluster has none.
-        if query.recipient.is_none() && query.cluster_id != 0 && self.machine.cluster_id() == 0 {
+        let names_cluster = query.cluster_id != 0;
+        let has_cluster_id = self.machine.cluster_id() != 0;
+        if query.recipient.is_none() && names_cluster && !has_cluster_id {
             return None;
         }
 
-        let is_same = |it: &Query| it.token == query.token && it.stage == query.stage;
-        let verdict = self.verdicts.iter().find(|it| is_same(&it.0)).map(|it| it.1.clone());
-        let is_queued = self.requests.iter().any(|it| it.token == query.token);
-        if !matches!(verdict, Some(Ok(_))) && !is_queued && self.requests.len() < REQUESTS_MAX {
-            self.requests.push_back(query);
-        }
-        verdict
-    }
-
-    /// The next request, whose address has to be verified first.
-    fn begin_admission(&mut self) -> Option<&Query> {
-        if !matches!(self.admission, Admission::Idle) || self.requests.is_empty() {
-            return None;
-        }
-        self.admission = Admission::Verifying;
-        self.requests.front()
+        self.admissions.submit(query)
     }
 
     /// The membership change for the first request. `probe` is the report from the sender's
     /// address.
     fn admit(&mut self, probe: Result<Report, String>) -> Option<Change> {
-        let decision = match (&self.view, self.requests.front()) {
-            (Some(view), Some(query)) if self.is_leader() => {
-                Some(self.machine.state.admit(view, query, probe))
+        let decision = match (&self.view, self.admissions.first()) {
+            (Some(view), Some(request)) if self.is_leader() => {
+                self.machine.state.admit(view, request, probe)
             }
-            _ => None,
+            // This node no longer leads, so it gives no verdict.
+            _ => {
+                self.admissions.end(None);
+                return None;
+            }
         };
+
         match decision {
-            Some(Ok(change)) => {
-                self.admission = Admission::Changing(change.clone());
-                return Some(change);
+            Ok(change) => {
+                self.admissions.begin_change(change.clone());
+                Some(change)
             }
-            Some(Err(reason)) => self.end_admission(Some(Err(reason))),
-            None => self.end_admission(None),
+            Err(reason) => {
+                self.admissions.end(Some(Err(reason)));
+                None
+            }
         }
-        None
-    }
-
-    /// Dequeues the first request. Without a verdict, admission resumes at the sender's next query.
-    fn end_admission(&mut self, verdict: Option<Result<Stage, String>>) {
-        self.admission = Admission::Idle;
-        let Some(query) = self.requests.pop_front() else { return };
-
-        self.verdicts.retain(|it| it.0.token != query.token);
-        if self.verdicts.len() == REQUESTS_MAX {
-            self.verdicts.pop_front();
-        }
-        self.verdicts.extend(verdict.map(|verdict| (query, verdict)));
     }
 
     /// Returns a warning if the waiting reason has changed, or if a reminder is due.
     fn warning(&mut self, now: Time) -> Option<Warning> {
-        let waiting = self.machine.waiting.as_ref().filter(|waiting| !waiting.is_progress())?;
+        let waiting = self.machine.waiting.as_ref()?;
+        if waiting.is_progress() {
+            return None;
+        }
+
         let pause =
             if self.warned.as_ref() == Some(waiting) { WARNING_INTERVAL } else { WARNING_DELAY };
         if now < self.warned_at + pause {

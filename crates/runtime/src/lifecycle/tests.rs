@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use transport::environment::Peer;
 
 use super::*;
+use crate::bootstrap::Waiting;
 use crate::bootstrap::machine::{Query, Stage, State};
 
 const ONE: NodeId = NodeId(1);
@@ -594,7 +595,7 @@ fn leader_ignores_request_for_other_cluster() {
     network.run(1);
 
     // An earlier release omits the recipient, so only the cluster ID protects the fork.
-    let query = network.host(2).lifecycle.discovery.as_ref().unwrap().machine.query(false);
+    let query = network.host(2).lifecycle.discovery.as_mut().unwrap().machine_mut().query(false);
     let request = Query { stage: Some(Stage::Reserved(NodeId(8))), ..query };
     let leader = &mut network.host(1).lifecycle;
     let id = leader.accepted();

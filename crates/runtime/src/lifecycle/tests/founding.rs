@@ -318,7 +318,7 @@ fn legacy_caller_is_queried_for_its_list() {
         let mut network = Network::default();
         network.start_leader_by_name(4, 5);
         network.start_with_list(6, &list, Settings::new("test"));
-        let query = network.host(4).lifecycle.discovery.as_ref().unwrap().machine.query(true);
+        let query = network.host(4).lifecycle.discovery.as_mut().unwrap().machine_mut().query(true);
         let line = Query { list_checksum: 0, ..query }.encode(crc32fast::hash(b"test"));
 
         let lifecycle = &mut network.host(6).lifecycle;
@@ -333,7 +333,8 @@ fn legacy_caller_is_queried_for_its_list() {
 fn matching_list_outranks_listed_foreign_node() {
     let mut network = Network::default();
     network.start_leader_by_name(1, 6);
-    network.host(1).lifecycle.discovery.as_mut().unwrap().machine.state.list = vec![address(1)];
+    network.host(1).lifecycle.discovery.as_mut().unwrap().machine_mut().state.list =
+        vec![address(1)];
     network.run(1);
     network.start_by_name(2, Settings::new("test"), MemoryFiles::new());
     network.run(1);
