@@ -60,7 +60,7 @@ use crate::Error;
 use crate::bootstrap::Assignment;
 use crate::phrases::{ID_UNSTATED, id_unstated};
 use clocks::Clocks;
-use connections::Connection;
+use connections::{Connection, Selection};
 use dialling::Links;
 use discovery::Discovery;
 use files::Verdict;
@@ -342,7 +342,7 @@ impl Lifecycle {
         self.share_cluster_id();
 
         // Any connection can become the route to its peer before the next heartbeat.
-        self.send_heartbeats(|_, _, _| true);
+        self.send_heartbeats(Selection::All);
         Ok(())
     }
 
@@ -385,8 +385,8 @@ impl Lifecycle {
             }
         }
 
-        // Record where the log ends, so that the next start notices if it was shortened. A directory
-        // that was emptied must not get its identity back for this.
+        // Record where the log ends, so that the next start notices if it was shortened. A
+        // directory that was emptied must not get its identity back for this.
         if matches!(files.read(File::Identity), Ok(Some(_))) {
             let newest = Token(identity.ids.own.newest);
             identity.ids.end_epoch(self.random.choose(u64::MAX), newest);
@@ -595,7 +595,7 @@ impl Lifecycle {
         self.last_warned_at.get(kind).is_none_or(|last| self.now >= *last + WARNING_INTERVAL)
     }
 
-    /// Ends the rate limit of a warning whose cause is over, so that a new cause is reported at once.
+    /// Ends the rate limit of a warning whose cause is over, so that a new one is reported at once.
     pub(crate) fn rearm_warning(&mut self, kind: &str) {
         self.last_warned_at.remove(kind);
     }

@@ -15,31 +15,54 @@ use transport::{NodeId, Time};
 
 /// Heartbeats closer together than this, half the heartbeat interval, form a burst.
 const BURST_WINDOW: Duration = Duration::from_millis(500);
+/// The number of samples for each peer.
+const SAMPLES: usize = 3;
 
+/// The estimated clock offsets of the peers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clocks {
-    /// Each peer's offset samples, and the arrival time of its last heartbeat.
-    peers: SortedMap<NodeId, ([i64; 3], Time)>,
+    peers: SortedMap<NodeId, Samples>,
+    /// Whether messages are queued behind slow work. No sample is taken meanwhile.
     pub(super) has_backlog: bool,
 }
 
+/// This node's two clocks when a heartbeat arrived.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arrival {
+    pub(super) wall_ms: u64,
+    pub(super) monotonic: Time,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Samples {
+    /// How far the peer's clock was ahead, oldest first. The first sample fills all positions.
+    ahead_ms: [i64; SAMPLES],
+    /// When the newest sample arrived, by the monotonic clock.
+    last_arrival: Time,
+}
+
 impl Clocks {
-    pub(super) fn record(&mut self, peer: NodeId, sent_ms: u64, (now_ms, now): (u64, Time)) {
+    /// Takes a sample from a heartbeat that was sent at `sent_ms` by the peer's wall clock.
+    pub(super) fn record(&mut self, peer: NodeId, sent_ms: u64, arrival: Arrival) {
         if self.has_backlog {
             return;
         }
 
-        let ahead = sent_ms.cast_signed().saturating_sub(now_ms.cast_signed());
-        let (samples, last_arrival) = self.peers.entry(peer).or_insert(([ahead; 3], now));
-        if now.since(*last_arrival) >= BURST_WINDOW {
-            samples.rotate_left(1);
+        let ahead_ms = sent_ms.cast_signed().saturating_sub(arrival.wall_ms.cast_signed());
+        let first = Samples { ahead_ms: [ahead_ms; SAMPLES], last_arrival: arrival.monotonic };
+        let samples = self.peers.entry(peer).or_insert(first);
+
+        // The sample replaces the oldest one, or the newest one within a burst.
+        if arrival.monotonic.since(samples.last_arrival) >= BURST_WINDOW {
+            samples.ahead_ms.rotate_left(1);
         }
-        (samples[2], *last_arrival) = (ahead, now);
+        samples.ahead_ms[SAMPLES - 1] = ahead_ms;
+        samples.last_arrival = arrival.monotonic;
     }
 
     /// How far the peer's clock is ahead, in milliseconds. Negative if it is behind.
     pub(super) fn ahead_ms(&self, peer: NodeId) -> Option<i64> {
-        self.peers.get(&peer)?.0.iter().copied().min_by_key(|ahead| ahead.unsigned_abs())
+        self.peers.get(&peer)?.ahead_ms.into_iter().min_by_key(|ahead| ahead.unsigned_abs())
     }
 }
 
@@ -50,8 +73,8 @@ mod tests {
     const PEER: NodeId = NodeId(2);
 
     /// Maps milliseconds to readings of the wall clock and the monotonic clock.
-    fn clock() -> impl Fn(u64) -> (u64, Time) {
-        |ms| (ms, Time::from_millis(ms))
+    fn clock() -> impl Fn(u64) -> Arrival {
+        |ms| Arrival { wall_ms: ms, monotonic: Time::from_millis(ms) }
     }
 
     #[test]

@@ -17,6 +17,7 @@ use std::time::Duration;
 use transport::codec::FrameError;
 use transport::{NodeId, Time};
 
+use super::clocks::Arrival;
 use super::dialling::Retry;
 use super::discovery::Exchange;
 use super::epochs::Mark;
@@ -26,6 +27,7 @@ use super::hello::{
 };
 use super::{Action, ConnectionId, Lifecycle, Phase, Route};
 
+/// How long a handshake, or the response to a query, may take.
 pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A round of queries waits for its slowest target, so a host that is down must fail sooner.
 pub(super) const QUERY_DIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -34,36 +36,68 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     pub(super) state: State,
-    /// When the current state times out.
+    /// When the connection times out. `None` once it is open.
     pub(super) deadline: Option<Time>,
-    /// Whether this node had no log when the connection was created.
+    /// Whether this node had no log when the connection was created. Its handshake may then
+    /// describe a node that no longer is empty.
     pub(super) predates_log: bool,
 }
 
+/// The states of the [module](self)'s table.
 #[derive(Clone, Debug)]
 pub(super) enum State {
     Accepted,
     Replied(Session),
     Dialling(NodeId),
-    Greeted {
-        peer: NodeId,
-        version: u32,
-        /// The peer's newest known record at the time the greeting was sent.
-        mark: Mark,
-    },
+    Greeted(SentGreeting),
     Querying(Exchange),
     Open(Session),
+}
+
+/// What this node remembers of its greeting, to check the response.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SentGreeting {
+    pub(super) peer: NodeId,
+    /// The link version of the greeting.
+    pub(super) version: u32,
+    /// The peer's newest known record at the time the greeting was sent. With a later mark, a
+    /// delayed response would look like a rollback.
+    pub(super) mark: Mark,
 }
 
 /// A link whose peer has passed the checks.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
     pub(super) peer: NodeId,
+    /// The link version that both nodes use.
     pub(super) version: u32,
+    /// What the peer presented in the handshake. Heartbeats do not update it.
     pub(super) credentials: Credentials,
+    /// Whether the peer has dialled this node.
     pub(super) is_inbound: bool,
     /// Whether messages may also travel towards the node that has dialled.
     pub(super) is_duplex: bool,
+}
+
+/// The open connections on which heartbeats are sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Selection {
+    All,
+    /// For each peer, the one that carries this node's messages.
+    Routes,
+    Only(ConnectionId),
+}
+
+impl Session {
+    /// Whether this node may send messages on it.
+    pub(super) const fn can_send(&self) -> bool {
+        !self.is_inbound || self.is_duplex
+    }
+
+    /// Whether the peer may send messages on it.
+    const fn can_receive(&self) -> bool {
+        self.is_inbound || self.is_duplex
+    }
 }
 
 impl Lifecycle {
@@ -85,6 +119,7 @@ impl Lifecycle {
         match &connection.state {
             State::Dialling(peer) => {
                 let peer = *peer;
+                // A guess was dialled with a shorter timeout.
                 if self.links.is_guessing(peer) {
                     connection.deadline = Some(self.now + HANDSHAKE_TIMEOUT);
                 }
@@ -107,22 +142,21 @@ impl Lifecycle {
         }
 
         let is_accepted = matches!(connection.state, State::Accepted);
-        let is_early_handshake = connection.predates_log && self.session(id).is_none();
+        let handshake_predates_log = connection.predates_log && self.session(id).is_none();
         let mut rest = bytes;
         let result = match connection.state {
             State::Accepted if self.is_query(bytes) => self.receive_query(id, &mut rest),
             State::Accepted => self.receive_greeting(id, &mut rest),
             State::Replied(_) => self.receive_acceptance(id, &mut rest),
-            State::Greeted { peer, version, mark } => {
-                self.receive_response(id, peer, version, mark, &mut rest)
-            }
+            State::Greeted(greeting) => self.receive_response(id, greeting, &mut rest),
             State::Querying(_) => self.receive_report(id, &mut rest),
             State::Dialling(_) | State::Open(_) => self.receive_heartbeats(id, &mut rest),
         };
 
-        // The origin may be newer than the handshake, and must precede the first message.
-        if is_early_handshake && self.identity.as_ref().is_some_and(|it| it.has_log()) {
-            self.send_heartbeats(|_, connection, _| connection == id);
+        // The origin may be newer than the handshake, and must precede the first message. A peer
+        // whose log begins with a snapshot from this node would otherwise have no origin.
+        if handshake_predates_log && self.has_log() {
+            self.send_heartbeats(Selection::Only(id));
         }
 
         match result {
@@ -142,10 +176,9 @@ impl Lifecycle {
     /// Earlier releases send no nonce, so a second stale greeting would falsely confirm a suspected
     /// rollback.
     pub(crate) fn received_last(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
-        let is_new =
-            self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Accepted));
-        if is_new && Greeting::take(&mut &*bytes).is_ok() {
-            self.close_connection(id, "");
+        let is_accepted = matches!(self.state(id), Some(State::Accepted));
+        if is_accepted && Greeting::take(&mut &*bytes).is_ok() {
+            self.discard_connection(id);
             return bytes.len();
         }
         self.received(id, bytes)
@@ -157,6 +190,7 @@ impl Lifecycle {
         if let Some(identity) = &mut self.identity {
             identity.incumbents.close(id);
         }
+
         match connection.state {
             State::Querying(exchange) => self.end_exchange(exchange, Err(reason.to_owned())),
             _ => self.redial(id, Retry::Backoff, reason),
@@ -169,8 +203,12 @@ impl Lifecycle {
         if matches!(self.phase, Phase::Exited(_)) {
             return None;
         }
+
         let identity = self.identity.as_mut()?;
         identity.record_sender(session.peer);
+
+        // The header is the peer's newest durable token. A copy of its data directory from before
+        // this message is recognized by lacking that record.
         identity.ids.advance(session.peer, session.credentials.mark(header));
         Some(session.peer)
     }
@@ -204,11 +242,13 @@ impl Lifecycle {
     /// The peer whose messages arrive on a connection, or `None` if its bytes must be passed to
     /// [`received`](Self::received).
     pub(crate) fn sender(&self, id: ConnectionId) -> Option<NodeId> {
-        self.session(id).filter(|it| it.is_inbound || it.is_duplex).map(|it| it.peer)
+        let session = self.session(id)?;
+        session.can_receive().then_some(session.peer)
     }
 
+    /// Whether a connection carries a query of this node.
     pub(crate) fn is_exchange(&self, id: ConnectionId) -> bool {
-        self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Querying(_)))
+        matches!(self.state(id), Some(State::Querying(_)))
     }
 
     pub(crate) const fn malformed_count(&self) -> u64 {
@@ -219,11 +259,12 @@ impl Lifecycle {
         self.connection_count += 1;
         let id = ConnectionId(self.connection_count);
         let deadline = Some(self.now + timeout);
-        let predates_log = self.identity.as_ref().is_none_or(|identity| !identity.has_log());
+        let predates_log = !self.has_log();
         self.connections.insert(id, Connection { state, deadline, predates_log });
         id
     }
 
+    /// Advances a connection. One that opens makes a heartbeat due at once.
     pub(super) fn set_state(&mut self, id: ConnectionId, state: State) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         if matches!(state, State::Open(_)) {
@@ -233,9 +274,16 @@ impl Lifecycle {
         connection.state = state;
     }
 
+    /// Closes a connection. `reason` appears in the status of its link, or as the result of its
+    /// query.
     pub(super) fn close_connection(&mut self, id: ConnectionId, reason: &str) {
         self.actions.push_back(Action::Close(id));
         self.closed(id, reason);
+    }
+
+    /// Closes a connection that belongs to no outbound link or query, and so needs no reason.
+    pub(super) fn discard_connection(&mut self, id: ConnectionId) {
+        self.close_connection(id, "");
     }
 
     /// Closes the links of peers that do not support the cluster version `needed`.
@@ -248,15 +296,14 @@ impl Lifecycle {
                 incompatible.push(*id);
             }
         }
+
         for id in incompatible {
             self.close_connection(id, &unsupported(needed));
         }
     }
 
     pub(super) fn expire_connections(&mut self) {
-        let now = self.now;
-        let is_overdue = |it: &Connection| it.deadline.is_some_and(|deadline| deadline <= now);
-        while let Some((&id, _)) = self.connections.iter().find(|(_, it)| is_overdue(it)) {
+        while let Some(id) = self.first_overdue() {
             let reason =
                 if self.is_exchange(id) { "no response" } else { "the handshake takes too long" };
             self.close_connection(id, reason);
@@ -267,47 +314,56 @@ impl Lifecycle {
     pub(super) fn send_due_heartbeats(&mut self) {
         if self.identity.is_some() && self.next_heartbeat <= self.now {
             self.next_heartbeat = self.now + HEARTBEAT_INTERVAL;
-            self.send_heartbeats(|this, id, peer| this.route(peer) == Route::Send(id));
+            self.send_heartbeats(Selection::Routes);
         }
     }
 
     /// Sends that view on the selected connections, if they are open and can carry it.
-    pub(super) fn send_heartbeats(&mut self, select: impl Fn(&Self, ConnectionId, NodeId) -> bool) {
+    pub(super) fn send_heartbeats(&mut self, selection: Selection) {
         let Some(identity) = &self.identity else { return };
         let addresses = Parcel::<()>::Addresses(self.addresses());
-        let mut heartbeats = Vec::new();
-        for (id, Session { peer, version, .. }) in self.sessions() {
-            if *version < V4 || !select(self, id, *peer) {
+
+        let mut sends = Vec::new();
+        for (id, &Session { peer, version, .. }) in self.sessions() {
+            if version < V4 || !self.is_selected(selection, id, peer) {
                 continue;
             }
-            let claim = identity.claim(*peer);
-            let heartbeat =
-                Heartbeat { newest: self.header(*peer), claim, wall_ms: self.wall_ms() };
-            let heartbeat = match claim.identity.filter(|_| *version >= V5) {
-                Some(cluster) => {
-                    Parcel::<()>::IdentifiedHeartbeat(IdentifiedHeartbeat { heartbeat, cluster })
+
+            let claim = identity.claim(peer);
+            let heartbeat = Heartbeat { newest: self.header(peer), claim, wall_ms: self.wall_ms() };
+            let parcel: Parcel<()> = match claim.identity {
+                Some(cluster) if version >= V5 => {
+                    Parcel::IdentifiedHeartbeat(IdentifiedHeartbeat { heartbeat, cluster })
                 }
-                None => Parcel::Heartbeat(heartbeat),
+                _ => Parcel::Heartbeat(heartbeat),
             };
 
             // With a very small message size limit, the heartbeat or the addresses are not sent.
-            let framing = self.format_of(*version).framing();
+            let framing = self.format_of(version).framing();
             let mut bytes = Vec::new();
-            let _ = framing.encode(&heartbeat, &mut bytes);
-            if *version >= V6 {
+            let _ = framing.encode(&parcel, &mut bytes);
+            if version >= V6 {
                 let _ = framing.encode(&addresses, &mut bytes);
             }
-            heartbeats.push(Action::Send(id, bytes));
+            sends.push(Action::Send(id, bytes));
         }
-        self.actions.extend(heartbeats);
+        self.actions.extend(sends);
     }
 
+    /// The next timeout of a connection, or the next heartbeat if one is open.
     pub(super) fn connection_deadline(&self) -> Option<Time> {
-        self.connections.values().map(|it| it.deadline.unwrap_or(self.next_heartbeat)).min()
+        let connections = self.connections.values();
+        connections.map(|connection| connection.deadline.unwrap_or(self.next_heartbeat)).min()
     }
 
+    /// The state of a connection, unless it is closed.
+    pub(super) fn state(&self, id: ConnectionId) -> Option<&State> {
+        self.connections.get(&id).map(|connection| &connection.state)
+    }
+
+    /// The session of a connection, if it is open.
     pub(super) fn session(&self, id: ConnectionId) -> Option<&Session> {
-        match &self.connections.get(&id)?.state {
+        match self.state(id)? {
             State::Open(session) => Some(session),
             _ => None,
         }
@@ -321,15 +377,36 @@ impl Lifecycle {
         })
     }
 
+    fn has_log(&self) -> bool {
+        self.identity.as_ref().is_some_and(|identity| identity.has_log())
+    }
+
+    fn first_overdue(&self) -> Option<ConnectionId> {
+        self.connections
+            .iter()
+            .find_map(|(id, connection)| (connection.deadline? <= self.now).then_some(*id))
+    }
+
+    fn is_selected(&self, selection: Selection, id: ConnectionId, peer: NodeId) -> bool {
+        match selection {
+            Selection::All => true,
+            Selection::Routes => self.route(peer) == Route::Send(id),
+            Selection::Only(selected) => id == selected,
+        }
+    }
+
+    /// Handles the frames that follow the handshake.
     fn receive_heartbeats(
         &mut self,
         id: ConnectionId,
         bytes: &mut &[u8],
     ) -> Result<(), FrameError> {
-        let Some(format) = self.format(id).filter(|_| self.sender(id).is_some()) else {
+        // Nothing consumes data on a one-way link, so it would fill the memory.
+        let (Some(format), Some(_sender)) = (self.format(id), self.sender(id)) else {
             self.close_connection(id, "it sent unexpected data after its response");
             return Ok(());
         };
+
         while !bytes.is_empty() {
             let (parcel, rest) = format.decode::<()>(bytes)?;
             *bytes = rest;
@@ -340,14 +417,17 @@ impl Lifecycle {
 
     fn handle_heartbeat(&mut self, id: ConnectionId, heartbeat: &Heartbeat) {
         let Some(peer) = self.accept(id, heartbeat.newest) else { return };
-        self.clocks.record(peer, heartbeat.wall_ms, (self.wall_ms(), self.now));
+        let arrival = Arrival { wall_ms: self.wall_ms(), monotonic: self.now };
+        self.clocks.record(peer, heartbeat.wall_ms, arrival);
 
         let run = self.session(id).and_then(|session| session.credentials.run);
         let Some(identity) = &mut self.identity else { return };
         if let Some(run) = run {
             identity.incumbents.record_heartbeat(peer, run, id, self.now);
         }
-        if !identity.handle_heartbeat(peer, &heartbeat.claim) {
+
+        let is_consistent = identity.handle_heartbeat(peer, &heartbeat.claim);
+        if !is_consistent {
             self.close_connection(id, &Response::Apart.to_string());
         }
     }
@@ -361,6 +441,7 @@ impl Lifecycle {
     }
 }
 
+/// Why the link to a peer is down that lacks the cluster version `needed`.
 pub(super) fn unsupported(needed: u32) -> String {
     format!("it does not support cluster version {needed}")
 }

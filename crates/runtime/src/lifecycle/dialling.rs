@@ -34,13 +34,14 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use transport::environment::Peers;
-use transport::{NodeId, Time};
+use transport::{NodeId, Time, Token};
 
 use super::connections::{HANDSHAKE_TIMEOUT, QUERY_DIAL_TIMEOUT, State};
 use super::hello::{Addresses, VERSION};
 use super::{Action, ConnectionId, Lifecycle, Phase};
 use crate::host_of;
 
+/// The pause before a link dials again. It doubles with each failure, up to [`BACKOFF_MAX`].
 const BACKOFF_MIN: Duration = Duration::from_millis(20);
 pub(super) const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// The capacity of a link's queue of guesses. Further reports are ignored, but are resent every
@@ -65,42 +66,48 @@ pub(crate) struct LinkView {
     pub(crate) peer: NodeId,
     /// The address that is dialled. `None` if only the peer dials.
     pub(crate) address: Option<String>,
+    /// The connection to `address`, or the inbound one if there is no address.
     pub(crate) connection: Option<ConnectionId>,
-    /// Why the link is down.
+    /// Why the link is down. `None` while it is up.
     pub(crate) down: Option<String>,
+    /// How far the peer's wall clock is ahead. `None` before its first heartbeat.
     pub(crate) clock_ahead_ms: Option<i64>,
 }
 
 /// The outbound links.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
-    /// The peers according to the process.
+    /// The peers according to the process. `None` if it does not report them.
     pub(super) reported: Option<Peers>,
+    /// The addresses from the settings and from [`Lifecycle::connect`].
     configured: BTreeMap<NodeId, String>,
     /// Peers that the application added at run time, and that the process does not report yet.
     requested: BTreeSet<NodeId>,
-    /// In creation order, which is also their order in the status.
+    /// At most one for each peer. In creation order, which is also their order in the status.
     links: Vec<Link>,
 }
 
+/// The outbound link to one peer, which dials again whenever its connection ends.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
     peer: NodeId,
+    /// The primary address.
     address: String,
-    /// The alternative address that is being dialled, or at which the link is up.
+    /// The alternative address that is being dialled, or at which the link is up. `None` while the
+    /// link uses `address`.
     guess: Option<String>,
-    /// The guesses that have yet to be tried.
+    /// The guesses that have yet to be tried. They are distinct, and differ from `address`.
     guesses: VecDeque<String>,
     /// The guess at which the link was last up.
     last_good_guess: Option<String>,
     /// When `address` is dialled again. A guess is tried during the backoff.
     address_due: Time,
     state: LinkState,
-    /// Whether the link has neither been up nor failed yet.
+    /// Whether the link has neither been up nor failed yet. Messages are held meanwhile.
     is_opening: bool,
     /// The backoff after the next failure.
     backoff: Duration,
-    /// Why the link is down.
+    /// Why the link last went down. A failed guess does not change it.
     reason: String,
     /// The link protocol version for the next handshake.
     pub(super) version: u32,
@@ -112,17 +119,21 @@ pub(super) struct Link {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum LinkState {
-    Down { due: Time },
+    /// There is no connection. The next dial is at `due`.
+    Down {
+        due: Time,
+    },
+    /// The connection is being established, or its handshake is under way.
     Handshake(ConnectionId),
     Up(ConnectionId),
 }
 
-/// When to dial again after a handshake that did not open the link.
+/// When to dial again after a connection has ended. `version` is the link version to use next.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Retry {
-    /// Immediately, without counting the handshake as a failure.
+    /// After the minimum backoff. The handshake has not failed, so held messages are kept.
     Deferred { version: u32 },
-    /// Immediately.
+    /// After the minimum backoff. Messages are no longer held.
     Soon { version: u32 },
     /// With exponential backoff.
     Backoff,
@@ -148,8 +159,11 @@ impl Lifecycle {
     /// Selects the route of a message to `peer`.
     #[must_use]
     pub fn route(&self, peer: NodeId) -> Route {
+        if matches!(self.phase, Phase::Exited(_)) {
+            return Route::Drop;
+        }
+
         match self.links.get(peer) {
-            _ if matches!(self.phase, Phase::Exited(_)) => Route::Drop,
             Some(Link { state: LinkState::Up(id), .. }) => Route::Send(*id),
             // Switching connections at every start would reorder the first messages.
             Some(link) if link.is_opening => Route::Hold,
@@ -164,30 +178,40 @@ impl Lifecycle {
     #[must_use]
     pub fn header(&self, peer: NodeId) -> u64 {
         let greeted_with = self.links.get(peer).and_then(|link| link.greeted_with);
-        greeted_with.or(self.identity.as_ref().map(|it| it.ids.own.newest)).unwrap_or(0)
+        let newest = self.identity.as_ref().map(|identity| identity.ids.own.newest);
+        greeted_with.or(newest).unwrap_or(Token::NONE.0)
     }
 
     /// The outbound links, and then the inbound ones of peers that are not dialled.
     pub(crate) fn link_views(&self) -> Vec<LinkView> {
-        let view = |peer, address, connection, down| {
-            let clock_ahead_ms = self.clocks.ahead_ms(peer);
-            LinkView { peer, address, connection, down, clock_ahead_ms }
-        };
-
         let mut views = Vec::new();
         for link in self.links.links.iter().filter(|link| !self.is_excluded(link.peer)) {
             // A guess is shown only once it has succeeded.
-            let down = (!link.is_up()).then(|| link.reason.clone());
             let address = if link.is_up() { link.dialled() } else { &link.address };
-            let connection = link.connection().filter(|_| address == link.dialled());
-            views.push(view(link.peer, Some(address.clone()), connection, down));
+            views.push(LinkView {
+                peer: link.peer,
+                address: Some(address.clone()),
+                connection: if address == link.dialled() { link.connection() } else { None },
+                down: (!link.is_up()).then(|| link.reason.clone()),
+                clock_ahead_ms: self.clocks.ahead_ms(link.peer),
+            });
         }
 
+        // Of several connections from one peer, the newest is shown.
         let mut inbound = BTreeMap::new();
-        for (id, session) in self.sessions().filter(|(_, it)| !self.links.contains(it.peer)) {
+        for (id, session) in self.sessions() {
+            if self.links.contains(session.peer) {
+                continue;
+            }
             let reason = "it uses link version 2, which is one-way: this node needs its address";
-            let down = (!session.is_duplex).then(|| reason.to_owned());
-            inbound.insert(session.peer, view(session.peer, None, Some(id), down));
+            let view = LinkView {
+                peer: session.peer,
+                address: None,
+                connection: Some(id),
+                down: (!session.is_duplex).then(|| reason.to_owned()),
+                clock_ahead_ms: self.clocks.ahead_ms(session.peer),
+            };
+            inbound.insert(session.peer, view);
         }
         views.extend(inbound.into_values());
         views
@@ -199,22 +223,24 @@ impl Lifecycle {
         let mut desired_links = self.desired_links(node);
         desired_links.remove(&node);
 
+        // An excluded peer keeps its link, so that it learns of its exclusion.
         let mut links = std::mem::take(&mut self.links.links);
-        let has_left =
-            |it: &mut Link| !desired_links.contains_key(&it.peer) && !self.is_excluded(it.peer);
-        let mut outdated: Vec<_> =
-            links.extract_if(.., has_left).map(|it| it.connection()).collect();
+        let has_left = |link: &mut Link| {
+            !desired_links.contains_key(&link.peer) && !self.is_excluded(link.peer)
+        };
+        let mut outdated: Vec<ConnectionId> =
+            links.extract_if(.., has_left).filter_map(|link| link.connection()).collect();
 
         for (peer, address) in desired_links {
             match links.iter_mut().find(|link| link.peer == peer) {
-                Some(link) => outdated.push(link.move_to(address, self.now)),
+                Some(link) => outdated.extend(link.move_to(address, self.now)),
                 None => links.push(Link::new(peer, address, self.now)),
             }
         }
 
         self.links.links = links;
-        for id in outdated.into_iter().flatten() {
-            self.close_connection(id, "");
+        for id in outdated {
+            self.discard_connection(id);
         }
     }
 
@@ -232,16 +258,19 @@ impl Lifecycle {
 
     /// Schedules the next dial if the closed connection belongs to an outbound link.
     pub(super) fn redial(&mut self, id: ConnectionId, retry: Retry, reason: &str) {
-        let Some(index) = self.links.links.iter().position(|it| it.connection() == Some(id)) else {
+        let Some(index) = self.links.links.iter().position(|link| link.connection() == Some(id))
+        else {
             return;
         };
 
         // Without a known storage ID, only the report of a linked node justifies a guess.
         let peer = self.links.links[index].peer;
-        let is_known = self.identity.as_ref().is_some_and(|it| it.ids.storage_id(peer).is_some());
+        let is_known =
+            self.identity.as_ref().is_some_and(|identity| identity.ids.storage_id(peer).is_some());
         let vacant = if is_known { self.vacant_addresses() } else { BTreeSet::new() };
         let may_guess = !self.is_excluded(peer) && (is_known || self.cluster_id().is_some());
 
+        // Failed dials alternate between the primary address and one guess.
         let link = &mut self.links.links[index];
         let has_failed = matches!(retry, Retry::Backoff | Retry::Rarely) && !link.is_up();
         if has_failed && link.guess.is_some() {
@@ -263,6 +292,7 @@ impl Lifecycle {
         Addresses { name, listeners }
     }
 
+    /// Handles the addresses that a peer advertises: its own, and guesses for links that are down.
     pub(super) fn handle_addresses(&mut self, id: ConnectionId, addresses: Addresses) {
         let Some(sender) = self.session(id).map(|session| session.peer) else { return };
         if let Some((discovery, name)) = self.discovery.as_mut().zip(addresses.name)
@@ -284,10 +314,11 @@ impl Lifecycle {
 
     /// The peers with a connection on which this node can send.
     pub(super) fn reachable_peers(&self) -> Vec<NodeId> {
-        let sending = self.sessions().filter(|(_, it)| !it.is_inbound || it.is_duplex);
+        let sending = self.sessions().filter(|(_, session)| session.can_send());
         sending.map(|(_, session)| session.peer).collect()
     }
 
+    /// The `host:port` at which peers can dial this node, if it is known.
     fn own_listener(&self) -> Option<String> {
         match &self.discovery {
             Some(discovery) => Some(discovery.listener_of(discovery.address())),
@@ -309,6 +340,8 @@ impl Lifecycle {
         vacant
     }
 
+    /// The primary address of each peer to dial. Also forgets the requested peers that have become
+    /// members.
     fn desired_links(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
         let Some(Peers { members, .. }) = &self.links.reported else {
             return self.links.configured.clone();
@@ -322,8 +355,9 @@ impl Lifecycle {
             // bootstrap's.
             self.links.requested.clear();
             desired_links.clear();
-            desired_links
-                .extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
+            for (id, address) in self.members() {
+                desired_links.insert(*id, discovery.listener_of(address));
+            }
         } else {
             for member in members {
                 if let Some(logged) = &member.address {
@@ -332,6 +366,7 @@ impl Lifecycle {
             }
         }
 
+        // A non-member keeps its configured peers, to join or to learn of its removal.
         if is_member(node) {
             desired_links.retain(|peer, _| is_member(*peer) || self.links.requested.contains(peer));
         }
@@ -340,8 +375,10 @@ impl Lifecycle {
 
     /// The newest inbound connection on which `peer` accepts messages.
     fn inbound(&self, peer: NodeId) -> Option<ConnectionId> {
-        let mut sessions = self.sessions().rev();
-        sessions.find(|(_, it)| it.peer == peer && it.is_inbound && it.is_duplex).map(|(id, _)| id)
+        let mut newest_first = self.sessions().rev();
+        let (id, _) = newest_first
+            .find(|(_, session)| session.peer == peer && session.is_inbound && session.is_duplex)?;
+        Some(id)
     }
 
     fn is_excluded(&self, peer: NodeId) -> bool {
@@ -428,9 +465,12 @@ impl Link {
         if address == self.address {
             return None;
         }
+
         self.address = address;
         self.last_good_guess = None;
         self.guesses.clear();
+
+        // If the current guess was right, its connection stays.
         if self.guess.take().is_some_and(|guess| guess == self.address) {
             return None;
         }
@@ -443,6 +483,7 @@ impl Link {
         outdated
     }
 
+    /// Schedules the next dial of the current address, after its connection has ended.
     fn go_down(&mut self, retry: Retry, reason: &str, now: Time) {
         // After a failure the peer may be upgraded, so the newest version is tried again.
         let (backoff, version) = match retry {
@@ -451,8 +492,10 @@ impl Link {
             Retry::Rarely => (BACKOFF_MAX, VERSION),
         };
 
-        // A guess that is deferred indefinitely must not starve the primary address.
-        if self.guess.is_none() || self.is_up() {
+        // An unconfirmed guess leaves the backoff of the primary address alone, and must not starve
+        // that address if it is deferred indefinitely.
+        let is_trying_guess = self.guess.is_some() && !self.is_up();
+        if !is_trying_guess {
             self.address_due = now + backoff;
             self.backoff = (backoff * 2).min(BACKOFF_MAX);
             reason.clone_into(&mut self.reason);
@@ -478,6 +521,7 @@ impl Link {
         }
     }
 
+    /// Returns to the primary address, which is dialled when its backoff ends.
     fn abandon_guess(&mut self) {
         self.guess = None;
         self.state = LinkState::Down { due: self.address_due };
@@ -491,6 +535,7 @@ impl Link {
         }
     }
 
+    /// The address of the current or next connection.
     fn dialled(&self) -> &String {
         self.guess.as_ref().unwrap_or(&self.address)
     }
@@ -511,6 +556,7 @@ impl Link {
     }
 }
 
+/// Whether a host is `0.0.0.0` or `::`, which a node can listen on, but a peer cannot dial.
 fn is_wildcard(host: &str) -> bool {
     host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
 }

@@ -226,7 +226,7 @@ impl Lifecycle {
         };
         let Some((name_checksum, query)) = Query::decode(line) else {
             self.malformed_count += 1;
-            self.close_connection(id, "");
+            self.discard_connection(id);
             return Ok(());
         };
 
@@ -249,7 +249,7 @@ impl Lifecycle {
 
         self.actions
             .push_back(Action::Send(id, report.encode(discovery.name_checksum).into_bytes()));
-        self.close_connection(id, "");
+        self.discard_connection(id);
         if let Some(warning) = warning {
             self.warn(warning);
         }

@@ -35,13 +35,16 @@ pub(super) struct Incumbents(BTreeMap<NodeId, Incumbent>);
 
 #[derive(Clone, Debug)]
 struct Incumbent {
+    /// Its run ID.
     run: u64,
+    /// The connection of its last heartbeat. It stops being the incumbent when that closes.
     connection: ConnectionId,
     last_heartbeat: Time,
     /// The time of each competing process's first handshake, by run ID.
     challengers: BTreeMap<u64, Time>,
 }
 
+/// Whether the process of a handshake is the only one with its node ID: see the [module](self).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Verdict {
     Sole,
@@ -50,6 +53,7 @@ pub(super) enum Verdict {
 }
 
 impl Incumbents {
+    /// Makes the sender of a heartbeat the incumbent of its node ID.
     pub(super) fn record_heartbeat(
         &mut self,
         peer: NodeId,
@@ -61,6 +65,7 @@ impl Incumbents {
         self.0.insert(peer, Incumbent { run, connection, last_heartbeat: now, challengers });
     }
 
+    /// Forgets the incumbent of a connection that has closed.
     pub(super) fn close(&mut self, connection: ConnectionId) {
         self.0.retain(|_, incumbent| incumbent.connection != connection);
     }

@@ -17,10 +17,9 @@ use std::num::NonZeroU64;
 use transport::codec::FrameError;
 use transport::{NodeId, Time};
 
-use super::connections::{Session, State, unsupported};
+use super::connections::{SentGreeting, Session, State, unsupported};
 use super::decision::{Decision, foreign_warning};
 use super::dialling::Retry;
-use super::epochs::Mark;
 use super::hello::{
     Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append, take,
 };
@@ -36,6 +35,8 @@ impl Lifecycle {
         };
         let version = link.version;
         let own = identity.ids.own;
+
+        // Until the response arrives, no message may report a newer token: see `header`.
         link.greeted_with = Some(own.newest);
 
         let mut hello = Hello {
@@ -65,7 +66,7 @@ impl Lifecycle {
 
         let mark = identity.ids.mark(peer);
         self.actions.push_back(Action::Send(id, bytes));
-        self.set_state(id, State::Greeted { peer, version, mark });
+        self.set_state(id, State::Greeted(SentGreeting { peer, version, mark }));
     }
 
     /// Step 2: checks a greeting, and responds.
@@ -79,7 +80,7 @@ impl Lifecycle {
         let newest = self.header(peer);
         let Some(identity) = &mut self.identity else {
             self.handle_greeting_without_id(&greeting);
-            self.close_connection(id, "");
+            self.discard_connection(id);
             return Ok(());
         };
 
@@ -95,11 +96,12 @@ impl Lifecycle {
         append(&decision.response, &mut out);
         if decision.response != Response::Welcome {
             self.actions.push_back(Action::Send(id, out));
-            self.close_connection(id, "");
+            self.discard_connection(id);
             self.enforce_on_peer(peer, decision);
             return Ok(());
         }
 
+        // Since version 3, the caller checks this node too, and the link then works both ways.
         let is_duplex = version >= V3;
         if is_duplex {
             let introduction = Some(identity.lineage(peer, newest).introduction);
@@ -115,21 +117,20 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// Step 3: checks the response. `mark` is the peer's newest known record at the time of the
-    /// greeting.
+    /// Step 3: checks the response to `greeting`.
     pub(super) fn receive_response(
         &mut self,
         id: ConnectionId,
-        peer: NodeId,
-        version: u32,
-        mark: Mark,
+        greeting: SentGreeting,
         bytes: &mut &[u8],
     ) -> Result<(), FrameError> {
+        let SentGreeting { peer, version, mark } = greeting;
         let response = take(bytes)?;
         if response != Response::Welcome {
             self.handle_rejection(id, peer, version, response);
             return Ok(());
         }
+
         let Welcome { credentials, offers_responses } = Welcome::take(version, bytes)?;
         let Some(identity) = &mut self.identity else { return Ok(()) };
 
@@ -140,6 +141,7 @@ impl Lifecycle {
             return Ok(());
         }
 
+        // On a two-way link, the peer waits for this node's decision.
         let decision = if offers_responses {
             let mut decision = identity.check_peer(peer, &credentials, mark, self.now);
             if self.links.is_guessing(peer) {
@@ -189,21 +191,20 @@ impl Lifecycle {
         bytes: &mut &[u8],
     ) -> Result<(), FrameError> {
         let response = take(bytes)?;
-        let Some(State::Replied(session)) = self.connections.get(&id).map(|it| it.state.clone())
-        else {
-            return Ok(());
-        };
+        let Some(State::Replied(session)) = self.state(id).cloned() else { return Ok(()) };
+
         match response {
             Response::Welcome => self.open_session(id, session),
-            _ if self.is_outdated(id, &session) => self.close_connection(id, ""),
+            _ if self.is_outdated(id, &session) => self.discard_connection(id),
             response => self.handle_rejection(id, session.peer, session.version, response),
         }
         Ok(())
     }
 
     /// Whether the caller has judged an empty node, which has since formed a cluster without it.
+    /// Its rejection must not stop that cluster, so the next handshake decides instead.
     fn is_outdated(&self, id: ConnectionId, session: &Session) -> bool {
-        let is_outsider = |it: &Identity| it.is_outsider(session.peer, &session.credentials);
+        let is_outsider = |own: &Identity| own.is_outsider(session.peer, &session.credentials);
         self.connections.get(&id).is_some_and(|connection| connection.predates_log)
             && self.identity.as_ref().is_some_and(is_outsider)
     }
@@ -229,7 +230,8 @@ impl Lifecycle {
 
         // Once a cluster version is active, do not fall back to a link version that cannot report
         // cluster versions.
-        let oldest = if identity.ids.versions.begun == 0 { V1 } else { V3 };
+        let is_initial_version = identity.ids.versions.begun == 0;
+        let oldest = if is_initial_version { V1 } else { V3 };
         let retry = match decision.response {
             Response::OtherVersion { version: older } if (oldest..version).contains(&older) => {
                 // The message encoding is unchanged since version 4, so buffered messages can still
@@ -243,6 +245,8 @@ impl Lifecycle {
             _ if decision.response.is_deferral() => Retry::Deferred { version },
             _ => Retry::Rarely,
         };
+
+        // The next greeting proves with this nonce that it is recent.
         if let (Response::Confirm { nonce }, Some(link)) =
             (&decision.response, self.links.get_mut(peer))
         {
@@ -259,7 +263,7 @@ impl Lifecycle {
         self.close_connection(id, reason);
     }
 
-    /// Acts on this node's decision about a peer.
+    /// Acts on this node's decision about a peer, and reports it if it makes the peer exit.
     fn enforce_on_peer(&mut self, peer: NodeId, decision: Decision) {
         let node = self.identity.as_ref().map(|identity| identity.ids.node);
         let peer_exit = node.and_then(|node| decision.response.exit(peer, node));
@@ -267,6 +271,7 @@ impl Lifecycle {
         self.enforce(decision);
     }
 
+    /// Issues the warning and the exit of a decision.
     fn enforce(&mut self, decision: Decision) {
         if let Some(warning) = decision.warning {
             self.warn(warning);

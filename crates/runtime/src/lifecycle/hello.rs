@@ -23,8 +23,8 @@ use std::num::NonZeroU64;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use transport::NodeId;
 use transport::codec::{Bincode, FrameError, Framing};
+use transport::{NodeId, Token};
 
 use super::claim::Claim;
 use super::cluster_id::Reported;
@@ -32,6 +32,7 @@ use super::epochs::{Mark, Report};
 use super::{Settings, zero_as_none};
 use crate::Error;
 
+// The link versions. The table above says what each adds.
 pub(super) const V1: u32 = 1;
 pub(super) const V2: u32 = 2;
 pub(super) const V3: u32 = 3;
@@ -54,16 +55,23 @@ const PARCEL_BYTES: u32 = 16;
 #[derive(Clone, Debug)]
 pub(super) struct Greeting {
     pub(super) hello: Hello,
+    /// Whether the sender has only guessed this node's address: see `dialling`.
     pub(super) is_guess: bool,
     pub(super) credentials: Credentials,
 }
 
+/// The first frame of a link, which is the same in all versions.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Hello {
+    /// The link version. On the wire it may include [`GUESS_FLAG`], but not in a [`Greeting`].
     pub(super) version: u32,
+    /// The name of the cluster.
     pub(super) cluster: String,
+    /// The node that has dialled.
     pub(super) source: NodeId,
+    /// The node that it expects at this address.
     pub(super) target: NodeId,
+    /// It must be equal on both nodes.
     pub(super) message_bytes_max: u32,
 }
 
@@ -84,9 +92,10 @@ impl Hello {
 /// The first frame after `Welcome`.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Reply {
+    /// The newest cluster version that the sender's process supports.
     pub(super) supported_version: u32,
-    /// The node offers to send on this connection too. Earlier releases do that only if they have
-    /// no address for the peer.
+    /// Present if the node offers to send on this connection too. Earlier releases do that only if
+    /// they have no address for the peer.
     pub(super) introduction: Option<Introduction>,
 }
 
@@ -97,21 +106,21 @@ pub(super) struct Introduction {
     pub(super) newest: u64,
 }
 
-/// The frame that version 5 adds to both sides of the handshake.
+/// The history of the sender's data directory. Version 5 adds it to both sides of the handshake.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Lineage {
     /// Repeated here, because a `Reply` may lack it.
     pub(super) introduction: Introduction,
     pub(super) cluster: Reported,
     pub(super) epochs: Report,
-    /// The receiver's token whose epoch the sender requests.
+    /// The receiver's token whose epoch the sender requests: the newest that it knows of.
     #[serde(rename = "asks")]
     pub(super) requested_token: u64,
     /// The random ID of the sender's process.
     pub(super) run: u64,
 }
 
-/// The frame that version 6 adds to a greeting.
+/// What the sender knows of the receiver. Version 6 adds it to a greeting, and to no response.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Proof {
     /// The storage ID that the sender has recorded for the receiver, if they have met.
@@ -125,13 +134,21 @@ pub(super) struct Proof {
 /// The identity that a peer reported in a handshake. Older link versions omit some fields.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Credentials {
-    /// The newest cluster version that its process supports.
+    /// The newest cluster version that its process supports. Before link version 3, it is taken to
+    /// support only the initial one, 0.
     pub(super) supported_version: u32,
+    /// `None` in link version 1, and in a one-way [`Welcome`] before version 5.
     pub(super) introduction: Option<Introduction>,
+    /// `None` before link version 4.
     pub(super) claim: Option<Claim>,
+    /// `None` before link version 5.
     pub(super) epochs: Option<Report>,
+    /// This node's token whose epoch the peer requests. Before link version 5 it is the position
+    /// before the first record, which has no epoch.
     pub(super) requested_token: u64,
+    /// The random ID of the peer's process. `None` before link version 5.
     pub(super) run: Option<u64>,
+    /// `None` before link version 6, and in a [`Welcome`].
     pub(super) proof: Option<Proof>,
 }
 
@@ -144,50 +161,52 @@ pub(super) struct Welcome {
     pub(super) offers_responses: bool,
 }
 
+/// The result of checking the receiver. All but `Welcome` close the connection, and some make the
+/// receiver [exit](Self::exit). The variant index is on the wire, so new variants must be appended.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum Response {
+    /// The sender accepts the receiver.
     Welcome,
-    OtherVersion {
-        version: u32,
-    },
-    OtherCluster {
-        cluster: String,
-    },
-    OtherNode {
-        node: NodeId,
-    },
-    OtherLimit {
-        message_bytes_max: u32,
-    },
+    /// The sender rejects the link version, and names its newest.
+    OtherVersion { version: u32 },
+    /// The sender has this other cluster name.
+    OtherCluster { cluster: String },
+    /// The sender is this node, which the receiver did not mean to dial.
+    OtherNode { node: NodeId },
+    /// The sender has this other message size limit.
+    OtherLimit { message_bytes_max: u32 },
     /// The receiver must dial again, for example after its storage ID was stored.
     Later,
+    /// The sender has recorded another storage ID for the receiver, which exits.
     OtherStorage,
+    /// The receiver has lost records that the sender has seen, and exits.
     RolledBack,
+    /// A forced recovery of the sender has excluded the receiver, which exits.
     Excluded,
+    /// The sender accepts only TLS.
     Encrypted,
+    /// The receiver does not support this cluster version, which is in force.
     #[serde(rename = "OtherRules")]
-    OtherClusterVersion {
-        needed: u32,
-    },
+    OtherClusterVersion { needed: u32 },
     /// The two nodes contradict each other, and the receiver need not exit.
     Apart,
-    /// The receiver is new, and is not a member of the existing cluster.
+    /// The receiver is new, and is not a member of the existing cluster. It exits.
     Stranger,
+    /// The receiver's log conflicts with that of the sender's quorum, so the receiver exits.
     OtherHistory,
+    /// The receiver was removed from the cluster, and exits.
     Removed,
+    /// A forced recovery of the receiver has excluded the sender, which has continued too. The
+    /// receiver exits.
     OtherSurvivor,
     /// The receiver must report the epoch of this token, and dial again.
-    AskEpoch {
-        token: u64,
-    },
+    AskEpoch { token: u64 },
     /// The two nodes belong to different clusters of the same name. The receiver need not exit.
     Foreign,
     /// Another process is linked under the ID of the receiver, which waits.
     Duplicate,
     /// The receiver must dial again with this nonce, to prove that its greeting is recent.
-    Confirm {
-        nonce: u64,
-    },
+    Confirm { nonce: u64 },
 }
 
 /// The envelope of each frame after the handshake, since version 4.
@@ -212,12 +231,14 @@ pub(crate) enum Parcel<M> {
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(rename = "Pulse")]
 pub(crate) struct Heartbeat {
+    /// The newest durable token of the sender.
     pub(super) newest: u64,
     pub(super) claim: Claim,
     /// The wall clock of the sender, in milliseconds since 1970.
     pub(super) wall_ms: u64,
 }
 
+/// A heartbeat with the cluster identity, which the encoding of its claim omits.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(rename = "IdentifiedPulse")]
 pub(crate) struct IdentifiedHeartbeat {
@@ -226,6 +247,7 @@ pub(crate) struct IdentifiedHeartbeat {
     pub(super) cluster: Reported,
 }
 
+/// The addresses that a node advertises, so that peers that have moved find each other.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(crate) struct Addresses {
     /// The sender's own address in a bootstrap by name.
@@ -321,6 +343,7 @@ impl Welcome {
         if version < V3 {
             return Ok(Self::default());
         }
+
         let Reply { supported_version, introduction } = take(bytes)?;
         let mut credentials =
             Credentials { supported_version, introduction, ..Credentials::default() };
@@ -369,9 +392,10 @@ impl MessageFormat {
         message: &M,
         out: &mut Vec<u8>,
     ) -> Result<(), FrameError> {
-        let encoded = match self.has_parcels() {
-            true => self.framing().encode(&Parcel::Message { newest, message }, out),
-            false => self.framing().encode(message, out),
+        let encoded = if self.has_parcels() {
+            self.framing().encode(&Parcel::Message { newest, message }, out)
+        } else {
+            self.framing().encode(message, out)
         };
         encoded.map(drop)
     }
@@ -384,8 +408,10 @@ impl MessageFormat {
         if self.has_parcels() {
             return self.framing().decode_first(bytes);
         }
+
+        // A bare message reports no token.
         let (message, rest) = self.framing().decode_first(bytes)?;
-        Ok((Parcel::Message { newest: 0, message }, rest))
+        Ok((Parcel::Message { newest: Token::NONE.0, message }, rest))
     }
 
     pub(super) const fn framing(self) -> Framing<Bincode> {

@@ -14,8 +14,8 @@
 //!
 //! - **Only durable tokens are evidence.** So no crash or full disk causes a rejection. They can
 //!   only leave older evidence, which does not cover the records since the last start.
-//! - **A rejection changes no file**, so it repeats at each start, until the files are put back or a
-//!   forced recovery accepts the loss.
+//! - **A rejection changes no file**, so it repeats at each start, until the files are put back or
+//!   a forced recovery accepts the loss.
 
 use transport::{NodeId, Token};
 
