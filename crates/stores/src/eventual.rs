@@ -144,6 +144,10 @@
 //!   nodes.
 //! - `convergence`: when writes and faults stop, all replicas become equal.
 
+mod announcement;
+
+mod anti_entropy;
+
 mod causal_context;
 pub use causal_context::CausalContext;
 
@@ -171,7 +175,11 @@ mod log;
 mod message;
 pub use message::{Content, Message, Part, Span};
 
+mod page;
+
 mod partner;
+
+mod probe;
 
 mod purge;
 #[doc(inline)]
@@ -191,6 +199,8 @@ pub use store::EventualStore;
 mod sums;
 
 mod table;
+
+mod truncation;
 
 #[cfg(feature = "codec")]
 pub mod typed;

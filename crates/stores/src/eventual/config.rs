@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use transport::NodeId;
 
+use super::Versions;
 use super::fit::WriteLimits;
 use super::forms::Values;
 
@@ -50,8 +51,12 @@ pub(super) const OVERHEAD_BYTES: usize = 64;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config {
     id: NodeId,
+    /// Sorted and distinct, so that all nodes assign the same slots.
     members: Vec<NodeId>,
+    /// The index of `id` in `members`.
     slot: usize,
+    /// The state of a key without any write. Its clock has one slot per member.
+    unwritten: Versions,
     pub(super) exchange_interval_ns: u64,
     pub(super) keys_max: usize,
     pub(super) siblings_max: usize,
@@ -120,10 +125,12 @@ impl Config {
         if let Some([id, _]) = members.windows(2).find(|pair| matches!(pair, [a, b] if a == b)) {
             return Err(ConfigError::RepeatedMember { id: *id });
         }
-        if members.len() > MEMBERS_MAX {
-            let count = members.len();
+
+        let count = members.len();
+        if count > MEMBERS_MAX {
             return Err(ConfigError::TooManyMembers { count });
         }
+        let unwritten = Versions::new(count).map_err(|_| ConfigError::TooManyMembers { count })?;
 
         let Ok(slot) = members.binary_search(&id) else {
             return Err(ConfigError::NotAMember { id });
@@ -133,6 +140,7 @@ impl Config {
             id,
             members,
             slot,
+            unwritten,
             exchange_interval_ns: 1_000_000_000,
             keys_max: 65_536,
             siblings_max: 64,
@@ -354,6 +362,11 @@ impl Config {
     #[must_use]
     pub const fn slot(&self) -> usize {
         self.slot
+    }
+
+    /// The state of a key that this replica does not hold.
+    pub(super) const fn unwritten(&self) -> &Versions {
+        &self.unwritten
     }
 
     /// The peer at this index among the other members.

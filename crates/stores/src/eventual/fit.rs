@@ -7,8 +7,8 @@
 use transport::{LimitError, Limits};
 
 use super::config::{DOT_BYTES_MAX, NUMBER_BYTES_MAX, OVERHEAD_BYTES};
-use super::exchange::{COMPARISON_BYTES_MIN, COMPARISON_KEYS_MIN};
 use super::forms::Values;
+use super::truncation::{COMPARISON_BYTES_MIN, COMPARISON_KEYS_MIN};
 use super::{Config, EventualStore};
 
 /// The size limits on a local write.

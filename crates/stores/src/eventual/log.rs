@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, Token};
 
-use super::exchange::estimated_bytes;
+use super::page::estimated_bytes;
 use super::{Config, EventualStore, KeyVersions, Purges, Record, Versions};
 use crate::pages::{LogSize, Pages};
 

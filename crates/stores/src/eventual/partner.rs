@@ -21,9 +21,9 @@
 //! response. Responses slower than eight intervals are not counted: they indicate a pause or
 //! partition, and would delay the next repair.
 //!
-//! On a slow link, one page can take many intervals, and the replica would meanwhile request the
-//! same keys from every peer. So a large page is announced by one empty page per 16 KiB. The peers
-//! keep starting exchanges, which queue behind the pages. The replica ignores those.
+//! On a slow link, one page can take many intervals, so its sender announces it
+//! (`announcement.rs`). Meanwhile the peers keep starting exchanges, which queue behind the page.
+//! The replica ignores those.
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
 //! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. After every third
@@ -39,45 +39,72 @@ use core::mem;
 
 use transport::{NodeId, Time};
 
+/// The longest backoff is 2⁶ = 64 exchange intervals.
 const BACKOFF_DOUBLINGS_MAX: u32 = 6;
+/// The slowest response that raises the timeout, in exchange intervals.
 const RESPONSE_INTERVALS_MAX: u64 = 8;
+/// The length of a turn, in timeouts.
 const TURN_TIMEOUTS: u64 = 16;
 /// More than two, so that some exchanges compare the first keys even if both partners jump.
 const INTERRUPTIONS_PER_JUMP: u32 = 3;
 
+/// The state of the schedule. Its methods take the exchange interval as `interval_ns`.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Partner {
-    node: Option<NodeId>,
-    /// The start of the partner's turn.
-    since: Time,
+    /// The turn of the latest partner. It stays here after it has timed out, until it is replaced;
+    /// [`current_turn`](Self::current_turn) tells the difference.
+    turn: Option<Turn>,
+    /// The last exchange that this replica opened, until it next responds to a comparison.
+    opened: Option<Opened>,
+    /// The longest time that any partner took for a response. It never decreases.
+    response_ns: u64,
     /// Whether the end of a turn has interrupted an exchange since this replica's last response.
     is_interrupted: bool,
-    /// The interrupted exchanges since the last jump to a random key.
+    /// The interrupted exchanges since the last jump, fewer than [`INTERRUPTIONS_PER_JUMP`].
     interruptions: u32,
-    /// The time of the last message from or to the partner.
-    last: Time,
-    /// When to give up on a large page that the partner has announced.
-    page_due: Option<Time>,
     /// Until this time, a new exchange of any peer may have been queued behind a large page.
-    backlog_end: Time,
-    /// The longest time that a partner took for a response.
-    response_ns: u64,
+    backlog_end: Option<Time>,
+    /// The latest backoff, which any peer's oversized versions start.
+    backoff: Option<Backoff>,
+    /// Anti-entropy is suspended until this time: the end of the last backoff during which the
+    /// partner sent oversized versions.
+    suspended_until: Option<Time>,
+}
+
+/// The period during which a replica reconciles with one peer.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Turn {
+    peer: NodeId,
+    /// The start of the turn.
+    since: Time,
+    /// The time of the last response to the peer, or of the last page from it.
+    last: Time,
     /// The fingerprint of the last comparison that this replica responded to.
     last_fingerprint: u64,
-    /// The last exchange that this replica opened, until the peer responds.
-    opened: Option<(NodeId, Time)>,
-    /// The number of consecutive exchanges with oversized versions, and the end of the current
-    /// backoff.
-    backoffs: u32,
-    backoff_end: Time,
-    /// Anti-entropy is suspended until this time.
-    pause_end: Time,
+    /// When the page that the peer has announced would have crossed the slowest supported link.
+    page_due: Option<Time>,
+}
+
+/// An exchange that this replica has opened.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Opened {
+    peer: NodeId,
+    at: Time,
+}
+
+/// One wait of the exponential backoff after oversized versions.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Backoff {
+    /// The number of consecutive waits, including this one.
+    count: u32,
+    end: Time,
 }
 
 /// A received comparison.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Comparison {
     pub(super) from: NodeId,
+    /// The hash of its parts, which detects a duplicate.
     pub(super) fingerprint: u64,
     /// Whether the comparison covers all keys, as the first one in an exchange does.
     pub(super) is_opening: bool,
@@ -86,41 +113,48 @@ pub(super) struct Comparison {
 impl Partner {
     /// Whether the replica must not start an exchange now.
     pub(super) fn is_busy(&self, now: Time, interval_ns: u64) -> bool {
-        now < self.pause_end || self.is_set(now, interval_ns)
+        self.is_suspended(now) || self.current_turn(now, interval_ns).is_some()
     }
 
-    /// Backs off because a peer's versions exceed a limit. Returns `false` if a backoff is already
-    /// running.
-    pub(super) fn back_off(&mut self, peer: NodeId, now: Time, interval_ns: u64) -> bool {
-        let is_new = now >= self.backoff_end;
-        if is_new {
-            let longest_ns = interval_ns.saturating_mul(1 << BACKOFF_DOUBLINGS_MAX);
-            if now >= self.backoff_end.plus_nanos(longest_ns) {
-                self.backoffs = 0;
+    /// Records that this replica has opened an exchange.
+    pub(super) const fn open(&mut self, peer: NodeId, now: Time) {
+        self.opened = Some(Opened { peer, at: now });
+    }
+
+    /// Whether this replica should respond to the comparison if it shows a difference. Also notes
+    /// if the end of the turn has interrupted the exchange.
+    pub(super) fn should_respond(
+        &mut self,
+        comparison: Comparison,
+        own_id: NodeId,
+        now: Time,
+        interval_ns: u64,
+    ) -> bool {
+        let was_queued = comparison.is_opening && self.backlog_end.is_some_and(|end| now < end);
+        if self.is_suspended(now) || was_queued {
+            return false;
+        }
+
+        if let Some(turn) = self.current_turn(now, interval_ns) {
+            let is_from_partner = turn.peer == comparison.from;
+            if self.is_over(turn, now, interval_ns) {
+                self.is_interrupted |= is_from_partner && !comparison.is_opening;
+                return false;
             }
-            let pause_ns =
-                interval_ns.saturating_mul(1 << self.backoffs.min(BACKOFF_DOUBLINGS_MAX));
-            self.backoffs = self.backoffs.saturating_add(1);
-            self.backoff_end = now.plus_nanos(pause_ns);
+            return is_from_partner && turn.last_fingerprint != comparison.fingerprint;
         }
 
-        if self.node == Some(peer) && self.is_set(now, interval_ns) {
-            self.pause_end = self.backoff_end;
-        }
-        is_new
+        // If both replicas opened an exchange at once, the one with the lower node ID takes
+        // precedence.
+        let has_precedence = self.opened.is_some_and(|Opened { peer, at }| {
+            let is_waiting = now < at.plus_nanos(self.timeout_ns(interval_ns));
+            comparison.is_opening && peer == comparison.from && own_id < peer && is_waiting
+        });
+        !has_precedence
     }
 
-    /// Whether there is a partner at this time.
-    fn is_set(&self, now: Time, interval_ns: u64) -> bool {
-        let last = self.page_due.unwrap_or(self.last).max(self.last);
-        self.node.is_some() && now < last.plus_nanos(self.timeout_ns(interval_ns))
-    }
-
-    fn is_turn_over(&self, now: Time, interval_ns: u64) -> bool {
-        now >= self.since.plus_nanos(self.timeout_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
-    }
-
-    /// Whether the response that this replica sends now should jump to a random key.
+    /// Whether the response that this replica sends now should jump to a random key. Call it once
+    /// per response: it counts the interruption before it, if any.
     pub(super) fn should_jump(&mut self) -> bool {
         self.interruptions += u32::from(mem::take(&mut self.is_interrupted));
         let is_due = self.interruptions == INTERRUPTIONS_PER_JUMP;
@@ -128,92 +162,128 @@ impl Partner {
         is_due
     }
 
-    const fn timeout_ns(&self, interval_ns: u64) -> u64 {
-        let response_ns = self.response_ns.saturating_mul(2);
-        if response_ns > interval_ns { response_ns } else { interval_ns }
-    }
-
-    pub(super) const fn open(&mut self, peer: NodeId, now: Time) {
-        self.opened = Some((peer, now));
-    }
-
-    /// Whether this replica should respond to the comparison if it shows a difference.
-    pub(super) fn should_respond(
-        &mut self,
-        comparison: Comparison,
-        node: NodeId,
-        now: Time,
-        interval_ns: u64,
-    ) -> bool {
-        if now < self.pause_end || comparison.is_opening && now < self.backlog_end {
-            return false;
-        }
-
-        if self.is_set(now, interval_ns) {
-            if self.is_turn_over(now, interval_ns) {
-                self.is_interrupted |= self.node == Some(comparison.from) && !comparison.is_opening;
-                return false;
-            }
-            return self.node == Some(comparison.from)
-                && self.last_fingerprint != comparison.fingerprint;
-        }
-
-        // If both replicas opened an exchange at once, the one with the lower node ID takes
-        // precedence.
-        let has_crossed = self.opened.is_some_and(|(peer, at)| {
-            let is_waiting = now < at.plus_nanos(self.timeout_ns(interval_ns));
-            comparison.is_opening && peer == comparison.from && node < peer && is_waiting
-        });
-        !has_crossed
-    }
-
     /// Records a response to a comparison that showed a difference. The sender becomes the partner.
     pub(super) fn record_response(&mut self, comparison: Comparison, now: Time, interval_ns: u64) {
-        if !self.is_set(now, interval_ns) {
-            self.since = now;
-        }
+        // Read this first, because a new round-trip time can extend the timeout.
+        let since = self.current_turn(now, interval_ns).map_or(now, |turn| turn.since);
 
         // Every comparison after the first is a response, so it yields a round-trip time.
         if !comparison.is_opening {
-            let sent_at = match self.opened {
-                Some((peer, at)) if peer == comparison.from => at,
-                _ => self.last,
-            };
-            let elapsed_ns = u64::try_from(now.since(sent_at).as_nanos()).unwrap_or(u64::MAX);
-            let longest_ns = interval_ns.saturating_mul(RESPONSE_INTERVALS_MAX);
-            if elapsed_ns <= longest_ns {
-                self.response_ns = self.response_ns.max(elapsed_ns);
-            }
+            self.record_round_trip(comparison.from, now, interval_ns);
         }
 
-        (self.node, self.last, self.last_fingerprint) =
-            (Some(comparison.from), now, comparison.fingerprint);
         self.opened = None;
-        self.page_due = None;
+        self.turn = Some(Turn {
+            peer: comparison.from,
+            since,
+            last: now,
+            last_fingerprint: comparison.fingerprint,
+            page_due: None,
+        });
     }
 
-    /// Handles the announcement of a part of a page, which takes up to `transmission_ns`.
+    fn record_round_trip(&mut self, from: NodeId, now: Time, interval_ns: u64) {
+        let sent_at = match (self.opened, self.turn) {
+            (Some(opened), _) if opened.peer == from => opened.at,
+            (_, Some(turn)) => turn.last,
+            // The time of the request is unknown, as after a restart.
+            (_, None) => Time::ZERO,
+        };
+
+        let elapsed_ns = u64::try_from(now.since(sent_at).as_nanos()).unwrap_or(u64::MAX);
+        if elapsed_ns <= interval_ns.saturating_mul(RESPONSE_INTERVALS_MAX) {
+            self.response_ns = self.response_ns.max(elapsed_ns);
+        }
+    }
+
+    /// Handles the announcement of a part of a page, which takes up to `transmission_ns`. It also
+    /// counts if the partner has timed out.
     pub(super) fn expect_page(&mut self, from: NodeId, now: Time, transmission_ns: u64) {
-        if self.node == Some(from) {
-            let start = self.page_due.map_or(now, |due| due.max(now));
-            self.page_due = Some(start.plus_nanos(transmission_ns));
+        if let Some(turn) = &mut self.turn
+            && turn.peer == from
+        {
+            let start = turn.page_due.map_or(now, |due| due.max(now));
+            turn.page_due = Some(start.plus_nanos(transmission_ns));
         }
     }
 
     /// Ends the wait for an announced page: this message is that page, or the page is lost.
     pub(super) fn on_message(&mut self, from: NodeId, now: Time, interval_ns: u64) {
-        let is_partner = self.node == Some(from) && self.is_set(now, interval_ns);
-        if is_partner && self.page_due.take().is_some() {
-            self.last = now;
-            self.backlog_end = now.plus_nanos(interval_ns);
+        if let Some(turn) = self.current_turn(now, interval_ns)
+            && turn.peer == from
+            && turn.page_due.is_some()
+        {
+            self.turn = Some(Turn { last: now, page_due: None, ..turn });
+            self.backlog_end = Some(now.plus_nanos(interval_ns));
         }
     }
 
     /// Extends the partner's timeout when a page of the exchange arrives.
     pub(super) fn on_page(&mut self, from: NodeId, now: Time, interval_ns: u64) {
-        if self.node == Some(from) && !self.is_turn_over(now, interval_ns) {
-            self.last = self.last.max(now);
+        if let Some(turn) = self.turn
+            && turn.peer == from
+            && !self.is_over(turn, now, interval_ns)
+        {
+            self.turn = Some(Turn { last: turn.last.max(now), ..turn });
         }
+    }
+
+    /// Backs off because a peer's versions exceed a limit. Returns `false` if a backoff is already
+    /// running.
+    pub(super) fn back_off(&mut self, peer: NodeId, now: Time, interval_ns: u64) -> bool {
+        let is_new = self.backoff.is_none_or(|backoff| now >= backoff.end);
+        if is_new {
+            self.backoff = Some(Backoff::after(self.backoff, now, interval_ns));
+        }
+
+        // If any peer could suspend anti-entropy, its oversized writes would starve all repair.
+        if self.current_turn(now, interval_ns).is_some_and(|turn| turn.peer == peer) {
+            self.suspended_until = self.backoff.map(|backoff| backoff.end);
+        }
+        is_new
+    }
+
+    fn is_suspended(&self, now: Time) -> bool {
+        self.suspended_until.is_some_and(|end| now < end)
+    }
+
+    /// The partner's turn, unless the partner has timed out. The turn may be over nevertheless.
+    fn current_turn(&self, now: Time, interval_ns: u64) -> Option<Turn> {
+        let turn = self.turn?;
+        let times_out_at = turn.silent_since().plus_nanos(self.timeout_ns(interval_ns));
+        (now < times_out_at).then_some(turn)
+    }
+
+    /// Whether the turn has lasted for [`TURN_TIMEOUTS`] timeouts.
+    fn is_over(&self, turn: Turn, now: Time, interval_ns: u64) -> bool {
+        now >= turn.since.plus_nanos(self.timeout_ns(interval_ns).saturating_mul(TURN_TIMEOUTS))
+    }
+
+    /// How long a partner may be silent.
+    fn timeout_ns(&self, interval_ns: u64) -> u64 {
+        self.response_ns.saturating_mul(2).max(interval_ns)
+    }
+}
+
+impl Turn {
+    /// The time from which the timeout runs. Waiting for an announced page is not silence.
+    fn silent_since(&self) -> Time {
+        self.page_due.unwrap_or(self.last).max(self.last)
+    }
+}
+
+impl Backoff {
+    /// The wait that follows `previous`, and is twice as long. It starts over at one interval if
+    /// `previous` ended at least the longest wait ago.
+    fn after(previous: Option<Self>, now: Time, interval_ns: u64) -> Self {
+        let longest_ns = interval_ns.saturating_mul(1 << BACKOFF_DOUBLINGS_MAX);
+        let earlier_waits = match previous {
+            Some(previous) if now < previous.end.plus_nanos(longest_ns) => previous.count,
+            _ => 0,
+        };
+
+        let pause_ns = interval_ns.saturating_mul(1 << earlier_waits.min(BACKOFF_DOUBLINGS_MAX));
+        Self { count: earlier_waits.saturating_add(1), end: now.plus_nanos(pause_ns) }
     }
 }
 

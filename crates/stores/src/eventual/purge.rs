@@ -22,17 +22,15 @@ use alloc::vec::Vec;
 use transport::{Bytes, Context, NodeId};
 
 use super::dropped::Dropped;
-use super::exchange::estimated_bytes;
+use super::page::estimated_bytes;
+use super::repair::Transfer;
 use super::{EventualStore, KeyVersions, Message, Record};
 use crate::purge::{KEYS_MAX, NUMBER_MAX};
 
 impl EventualStore {
     /// Builds a versions message, tagged with the last purge that this replica has entered.
-    pub(super) fn versions_message(
-        &self,
-        items: Vec<KeyVersions>,
-        is_answer_wanted: bool,
-    ) -> Message {
+    pub(super) fn versions_message(&self, items: Vec<KeyVersions>, transfer: Transfer) -> Message {
+        let is_answer_wanted = transfer == Transfer::PushPull;
         match self.purges.entered {
             0 => Message::Versions { items, is_answer_wanted },
             purge => Message::VersionsSince { purge, items, is_answer_wanted },

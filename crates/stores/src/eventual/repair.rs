@@ -1,4 +1,7 @@
-//! Replication and repair: the messages between replicas, and the merge of their versions.
+//! Replication and repair: sending versions to peers, and merging those that arrive.
+//!
+//! Versions are sent only once they are durable. Otherwise a crash could erase a dot that a peer
+//! has seen, and this node would assign it again, to another value.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -7,13 +10,27 @@ use core::mem;
 use clocks::Dot;
 use transport::{Bytes, Context, NodeId, Warning};
 
-use super::exchange::{self, Page, estimated_bytes};
+use super::announcement::is_announcement;
 use super::forms::Values;
-use super::in_flight::Probe;
-use super::partner::Comparison;
-use super::{
-    Content, Event, EventualStore, KeyVersions, Message, Part, Record, Span, Versions, fingerprint,
-};
+use super::page::{Page, estimated_bytes};
+use super::probe::Probe;
+use super::{Event, EventualStore, KeyVersions, Message, Record, Versions};
+
+/// Whether the receiver of versions responds. It is `is_answer_wanted` on the wire.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Transfer {
+    /// The receiver only merges the versions.
+    Push,
+    /// It also returns its merged versions if they differ, so that one exchange repairs both sides.
+    PushPull,
+}
+
+/// The versions of a key after a peer's were merged into this replica's.
+struct Merged {
+    versions: Versions,
+    /// Whether they differ from those that this replica held.
+    has_changed: bool,
+}
 
 impl EventualStore {
     /// Sends the versions to every peer as soon as they are durable. Anti-entropy repairs lost
@@ -21,52 +38,26 @@ impl EventualStore {
     pub(super) fn replicate(&mut self, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         for peer in self.config.peers() {
             self.in_flight.insert_versions(peer, item, cx.now());
-            let message = self.versions_message(vec![item.clone()], false);
+            let message = self.versions_message(vec![item.clone()], Transfer::Push);
             cx.send_after(peer, message, self.newest);
         }
     }
 
-    pub(super) fn schedule(&mut self, cx: &mut Context<'_, Self>) {
-        let interval_ns = self.config.exchange_interval_ns;
-        self.exchange_at = self.config.peer(0).map(|_| {
-            let extra_ns = cx.choose(interval_ns / 2 + 1);
-            cx.now().plus_nanos(interval_ns).plus_nanos(extra_ns)
-        });
-    }
+    /// Sends a page of versions, unless it is empty.
+    pub(super) fn send_page(
+        &mut self,
+        to: NodeId,
+        page: Page,
+        transfer: Transfer,
+        cx: &mut Context<'_, Self>,
+    ) {
+        self.announce_page(to, &page, cx);
 
-    /// Begins an anti-entropy exchange by sending the fingerprint sum of all keys to a random peer.
-    pub(super) fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        if self.exchange_at.is_none_or(|due| cx.now() < due) {
-            return;
+        let items = page.into_items();
+        items.iter().for_each(|item| self.in_flight.insert_versions(to, item, cx.now()));
+        if !items.is_empty() {
+            cx.send_after(to, self.versions_message(items, transfer), self.newest);
         }
-        self.schedule(cx);
-        self.dropped.expire(cx.now());
-
-        let interval_ns = self.config.exchange_interval_ns;
-        if self.partner.is_busy(cx.now(), interval_ns) {
-            return;
-        }
-
-        let peers = self.config.members().len().saturating_sub(1);
-        let index = usize::try_from(cx.choose(peers as u64)).unwrap_or(0);
-        if let Some(peer) = self.config.peer(index) {
-            self.partner.open(peer, cx.now());
-            let span = Span::all();
-            let content = Content::Sum(self.table.total());
-            let parts = vec![Part { span, content }];
-            self.probe(peer, &[], cx);
-            cx.send_after(peer, Message::Compare { parts }, self.newest);
-        }
-    }
-
-    /// The sum of the keys from a random key onwards. Never covers all keys, because the peer would
-    /// take that for the start of a new exchange.
-    fn random_suffix(&self, cx: &mut Context<'_, Self>) -> Option<Part> {
-        let index = usize::try_from(cx.choose(self.table.len().max(1) as u64)).ok()?;
-        let (key, _) = self.table.nth(index)?;
-        let span = Span { from: key.clone(), to: None };
-        let content = Content::Sum(self.table.sum(&span).fingerprint);
-        (!span.is_all()).then_some(Part { span, content })
     }
 
     pub(super) fn on_message(
@@ -91,7 +82,7 @@ impl EventualStore {
             return self.on_probe(from, &probe, cx);
         }
         if is_announcement(&message) {
-            return self.partner.expect_page(from, cx.now(), exchange::ANNOUNCED_NS);
+            return self.on_announcement(from, cx.now());
         }
 
         self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
@@ -164,7 +155,7 @@ impl EventualStore {
         }
 
         self.persist_changed(changed, cx);
-        self.send_versions(from, response, false, cx);
+        self.send_page(from, response, Transfer::Push, cx);
     }
 
     fn persist_changed(&mut self, changed: Vec<KeyVersions>, cx: &mut Context<'_, Self>) {
@@ -222,7 +213,7 @@ impl EventualStore {
 
         if node != self.config.id() {
             let item = KeyVersions { key: key.clone(), versions: versions.clone() };
-            cx.send_after(node, self.versions_message(vec![item], false), self.newest);
+            cx.send_after(node, self.versions_message(vec![item], Transfer::Push), self.newest);
         }
     }
 
@@ -246,10 +237,7 @@ impl EventualStore {
         }
 
         let held = self.table.get(key);
-        let mut versions = match held {
-            Some(versions) => versions.clone(),
-            None => Versions::new(self.config.members().len()).ok()?,
-        };
+        let mut versions = held.unwrap_or(self.config.unwritten()).clone();
         let has_changed = versions.merge(theirs).ok()?;
 
         // Valid states never merge to more siblings than the limit, but forged ones may.
@@ -269,82 +257,4 @@ impl EventualStore {
         let others = self.table.len().saturating_sub(self.keys_written());
         self.table.len() < all_keys_max && others < others_max
     }
-
-    fn on_compare(&mut self, from: NodeId, parts: &[Part], cx: &mut Context<'_, Self>) {
-        if !exchange::is_well_formed(parts) {
-            self.messages_refused = self.messages_refused.saturating_add(1);
-            return;
-        }
-
-        let comparison = Comparison {
-            from,
-            fingerprint: fingerprint::of_parts(parts),
-            is_opening: exchange::is_opening(parts),
-        };
-        let (id, now) = (self.config.id(), cx.now());
-        let interval_ns = self.config.exchange_interval_ns;
-        if !self.partner.should_respond(comparison, id, now, interval_ns) {
-            return;
-        }
-
-        let is_in_flight = |key: &Bytes| self.in_flight.contains_versions(from, key, now);
-        let exchange::Response { mut parts, pages, .. } =
-            exchange::respond(&self.table, &self.config, parts, is_in_flight);
-        if parts.is_empty() && pages.is_empty() {
-            return;
-        }
-
-        // Jump to a random key as part of a response, not in a separate message, because the peer
-        // derives a round-trip time from every comparison except the first.
-        if self.partner.should_jump()
-            && let Some(suffix) = self.random_suffix(cx)
-        {
-            parts = vec![suffix];
-        }
-
-        self.partner.record_response(comparison, now, interval_ns);
-        for page in pages {
-            self.send_versions(from, page, true, cx);
-        }
-        if !parts.is_empty() {
-            self.probe(from, &[], cx);
-            cx.send_after(from, Message::Compare { parts }, self.newest);
-        }
-    }
-
-    fn send_versions(
-        &mut self,
-        to: NodeId,
-        page: Page,
-        is_answer_wanted: bool,
-        cx: &mut Context<'_, Self>,
-    ) {
-        for _ in 0..page.announcements(&self.config) {
-            cx.send_after(to, self.announcement(), self.newest);
-        }
-
-        let items = page.into_items();
-        items.iter().for_each(|item| self.in_flight.insert_versions(to, item, cx.now()));
-        if !items.is_empty() {
-            let message = self.versions_message(items, is_answer_wanted);
-            cx.send_after(to, message, self.newest);
-        }
-    }
-
-    /// Announces a large page. No real page is empty.
-    fn announcement(&self) -> Message {
-        self.versions_message(Vec::new(), false)
-    }
-}
-
-const fn is_announcement(message: &Message) -> bool {
-    match message {
-        Message::Versions { items, .. } | Message::VersionsSince { items, .. } => items.is_empty(),
-        _ => false,
-    }
-}
-
-struct Merged {
-    versions: Versions,
-    has_changed: bool,
 }

@@ -157,7 +157,7 @@ impl Process for EventualStore {
                 self.try_complete_purge(cx);
             }
             Input::Wake => {
-                self.on_wake(cx);
+                self.exchange_if_due(cx);
                 self.purge_if_due(cx);
             }
         }
@@ -215,10 +215,7 @@ impl EventualStore {
 
         let (slot, key) = (self.config.slot(), request.key());
         let held = self.table.get(key);
-        let mut versions = match held {
-            Some(versions) => versions.clone(),
-            None => Versions::new(self.config.members().len()).map_err(refusal)?,
-        };
+        let mut versions = held.unwrap_or(self.config.unwritten()).clone();
 
         let first_above = self.first_above(key);
         let delete_has_dot = held.is_none() || deletes == Deletes::Numbered;

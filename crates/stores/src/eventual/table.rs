@@ -12,7 +12,7 @@ use transport::Bytes;
 use super::forms::Values;
 use super::log::entry_bytes;
 use super::sums::{Level, Sum, Sums};
-use super::{KeyVersions, Span, Versions, fingerprint};
+use super::{Content, KeyVersions, Part, Span, Versions, fingerprint};
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Table {
@@ -165,6 +165,11 @@ impl Table {
             return Sum::default();
         }
         self.below(span.to.as_ref()).minus(self.below(Some(&span.from)))
+    }
+
+    /// The part of a comparison that gives the fingerprint of a range. O(log keys).
+    pub(super) fn summarize(&self, span: Span) -> Part {
+        Part { content: Content::Sum(self.sum(&span).fingerprint), span }
     }
 
     /// The sum of the keys below `end`, or of all keys if `end` is `None`. O(log keys).

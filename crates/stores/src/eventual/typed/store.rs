@@ -42,7 +42,9 @@ use super::value::Value;
 use super::waiting::{Waiter, Waiting};
 use super::{Action, Config, Event, Message, Refusal, Request, Session};
 use crate::crdt::Crdt;
-use crate::eventual::in_flight::{Item, Probe};
+use crate::eventual::in_flight::Item;
+use crate::eventual::probe::Probe;
+use crate::eventual::repair::Transfer;
 use crate::eventual::store::Deletes;
 use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, forms};
 
@@ -382,11 +384,11 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             && let Some(versions) = self.store.versions(&key)
         {
             if self.store.in_flight.contains_versions(to, &key, cx.now()) {
-                self.nested(cx, |store, cx| store.probe(to, &key, cx));
+                self.nested(cx, |store, cx| store.probe(to, Some(&key), cx));
             } else {
                 let item = KeyVersions { key: key.clone(), versions: versions.clone() };
                 self.store.in_flight.insert_versions(to, &item, cx.now());
-                let message = self.store.versions_message(vec![item], false);
+                let message = self.store.versions_message(vec![item], Transfer::Push);
                 cx.send_after(to, Message::Store(message), self.store.newest);
             }
         }
@@ -439,7 +441,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             cx.send_after(peer, Message::Confirm { writes }, self.store.newest);
         }
         if needs_probe {
-            self.nested(cx, |store, cx| store.probe(peer, &[], cx));
+            self.nested(cx, |store, cx| store.probe(peer, None, cx));
         }
     }
 
