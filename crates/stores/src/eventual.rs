@@ -164,11 +164,13 @@ mod fingerprint;
 
 mod fit;
 
-mod forms;
+mod formats;
 
 mod in_flight;
 
 pub mod invariants;
+
+mod limits;
 
 mod log;
 
@@ -192,6 +194,8 @@ mod repair;
 
 mod request;
 pub use request::{Event, Refusal, Reply, Request};
+
+mod responses;
 
 mod store;
 pub use store::EventualStore;

@@ -31,7 +31,7 @@ impl EventualStore {
             return;
         }
         self.schedule(cx);
-        self.dropped.expire(cx.now());
+        self.dropped_tombstones.take_if(|dropped| dropped.has_expired(cx.now()));
 
         if self.partner.is_busy(cx.now(), self.config.exchange_interval_ns) {
             return;
@@ -51,7 +51,7 @@ impl EventualStore {
     /// partner.
     pub(super) fn on_compare(&mut self, from: NodeId, parts: &[Part], cx: &mut Context<'_, Self>) {
         if !exchange::is_well_formed(parts) {
-            self.messages_refused = self.messages_refused.saturating_add(1);
+            self.discarded.count_rejected();
             return;
         }
 

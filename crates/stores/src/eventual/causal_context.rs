@@ -4,7 +4,7 @@ use clocks::VectorClock;
 use transport::Bytes;
 
 use super::KeyVersions;
-use super::versions::fits;
+use super::versions::is_zero;
 
 /// The versions of a key that a client has seen. The client takes it from a response, and passes it
 /// with its next write of that key.
@@ -54,7 +54,7 @@ impl CausalContext {
     /// Whether the client has seen nothing. O(slots).
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        fits(&self.clock, 0)
+        is_zero(&self.clock)
     }
 
     /// Whether the context is valid for `key`, that is, it belongs to that key or is empty.

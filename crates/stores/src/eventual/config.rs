@@ -7,14 +7,16 @@ use transport::NodeId;
 
 use super::Versions;
 use super::fit::WriteLimits;
-use super::forms::Values;
+use super::formats::ValueKind;
 
 /// The maximum cluster size. Every key has a counter for each member.
 const MEMBERS_MAX: usize = 1_024;
 
-/// Upper bounds on an encoded integer, a sibling's overhead, and a message's overhead.
+/// An upper bound on the encoded size of an integer.
 pub(super) const NUMBER_BYTES_MAX: usize = 9;
+/// An upper bound on the size of a sibling without its value: a slot, a counter and a length.
 pub(super) const DOT_BYTES_MAX: usize = 3 * NUMBER_BYTES_MAX;
+/// An upper bound on the fixed overhead of a message, and on that of each key in it.
 pub(super) const OVERHEAD_BYTES: usize = 64;
 
 /// The validated configuration of one node.
@@ -69,10 +71,12 @@ pub struct Config {
     pub(super) checkpoint_changes: Option<usize>,
     pub(super) purge_interval_ns: Option<u64>,
     pub(super) allows_empty_deletes: bool,
-    pub(super) values: Values,
-    /// The environment's size limit for a message or record.
+    /// `Crdts` exactly if this is part of the CRDT store's configuration.
+    pub(super) values: ValueKind,
+    /// The environment's size limit for a message or record; `usize::MAX` until `fit` is called.
     pub(super) bytes_max: usize,
-    /// The local write limits, after they have been lowered to fit `bytes_max`.
+    /// The local write limits, after they have been lowered to fit `bytes_max`; `None` until `fit`
+    /// is called. Read them with [`write_limits`](Self::write_limits).
     pub(super) fitted: Option<WriteLimits>,
 }
 
@@ -153,7 +157,7 @@ impl Config {
             checkpoint_changes: None,
             purge_interval_ns: None,
             allows_empty_deletes: false,
-            values: Values::Opaque,
+            values: ValueKind::Opaque,
             bytes_max: usize::MAX,
             fitted: None,
         })

@@ -22,23 +22,24 @@ use super::{KeyVersions, Versions};
 /// The delay after which the end of a purge counts as lost.
 const RETENTION_NS: u64 = 60_000_000_000;
 
-#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Dropped {
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct DroppedTombstones {
+    /// The state of each key when it was dropped. Any other state of the key is merged as usual.
     tombstones: BTreeMap<Bytes, Versions>,
+    /// [`RETENTION_NS`] after they were dropped.
     expires_at: Time,
 }
 
-impl Dropped {
+impl DroppedTombstones {
     pub(super) const fn new(tombstones: BTreeMap<Bytes, Versions>, now: Time) -> Self {
         Self { tombstones, expires_at: now.plus_nanos(RETENTION_NS) }
     }
 
-    pub(super) fn expire(&mut self, now: Time) {
-        if self.expires_at <= now {
-            *self = Self::default();
-        }
+    pub(super) fn has_expired(&self, now: Time) -> bool {
+        self.expires_at <= now
     }
 
+    /// Lets the key's tombstone be merged again, because a session waits for it.
     #[cfg(feature = "codec")]
     pub(super) fn remove(&mut self, key: &Bytes) {
         self.tombstones.remove(key);

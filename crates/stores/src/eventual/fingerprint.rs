@@ -56,6 +56,7 @@ pub(super) fn of_bytes(bytes: &[u8]) -> u64 {
     mixer.0
 }
 
+/// The state of the hash function. Peers compare its results, so it must not change.
 struct Mixer(u64);
 
 impl Mixer {

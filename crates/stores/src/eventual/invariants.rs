@@ -23,7 +23,7 @@ use clocks::{Dot, VectorClock};
 use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId};
 
-use super::versions::fits;
+use super::versions::is_zero;
 use super::{Event, EventualStore, Reply, Request, Versions};
 
 #[doc(hidden)]
@@ -338,7 +338,7 @@ impl InvariantChecker {
                 history.replaced.insert(*dot, context.clone());
             }
             (Reply::Deleted { .. }, Some(context))
-                if !fits(context, 0) && !history.deleted.contains(context) =>
+                if !is_zero(context) && !history.deleted.contains(context) =>
             {
                 history.deleted.push(context.clone());
             }

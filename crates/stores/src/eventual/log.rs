@@ -15,19 +15,24 @@ use crate::pages::{LogSize, Pages};
 /// The approximate size of a change besides its keys and versions.
 const OVERHEAD_BYTES: usize = 24;
 
-/// One page of the table's keys, ready to be written to a record.
+/// One page of the table's keys, ready to be written to a record. It includes tombstones: without
+/// them, a peer could resurrect deleted values after a restart.
 #[derive(Default)]
-struct Keys {
+struct TablePage {
+    /// The keys for which this node has assigned a dot.
     written: Vec<KeyVersions>,
+    /// The other keys.
     learned: Vec<KeyVersions>,
-    last: Option<Bytes>,
-    has_more: bool,
+    /// The last key of this page, if more keys follow it.
+    resume_after: Option<Bytes>,
 }
 
 /// The typical size of a key and its versions in the log, where a small counter takes one byte.
 pub(super) fn entry_bytes(key: &[u8], versions: &Versions) -> usize {
     /// A few small integers: the lengths of an entry, or the dot and the length of a value.
     const HEADER_BYTES: usize = 4;
+
+    // A counter takes one byte for every seven bits.
     let counter_bytes = |counter: &u64| 1 + counter.checked_ilog2().unwrap_or(0) as usize / 7;
 
     let clock: usize = versions.context().as_slice().iter().map(counter_bytes).sum();
@@ -38,6 +43,7 @@ pub(super) fn entry_bytes(key: &[u8], versions: &Versions) -> usize {
 impl Config {
     /// Adds a record to the size of a log.
     pub(super) fn measure(&self, record: &Record, log: &mut LogSize) {
+        // Each record has a size in both units, and the configuration selects one.
         let size = |keys: usize, bytes: usize| match self.checkpoint_changes {
             Some(_) => keys as u64,
             None => bytes as u64,
@@ -62,10 +68,12 @@ impl Config {
 }
 
 impl EventualStore {
-    /// Persists a change to the table. The first record of a log lists the members.
+    /// Persists a change that the caller has already made in memory.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Context<'_, Self>) {
+        // The first record lists the members, so that recovery can reject the log of another
+        // cluster. If that record is a checkpoint, it includes the change.
         if self.newest == Token::NONE {
-            let keys = self.page(None);
+            let keys = self.first_page();
             if self.fits_one_record(&keys) {
                 return self.write_single_record(keys, cx);
             }
@@ -79,8 +87,9 @@ impl EventualStore {
     /// Records that the CRDT store's cluster version 1 is in force.
     #[cfg(feature = "codec")]
     pub(super) fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
+        // As in `persist`, the first record lists the members.
         if self.newest == Token::NONE {
-            self.write_single_record(self.page(None), cx);
+            self.write_single_record(self.first_page(), cx);
         }
         self.is_upgraded = true;
         self.newest = cx.persist(Record::UPGRADE);
@@ -95,39 +104,48 @@ impl EventualStore {
 
     /// Begins a checkpoint when one is due, or continues it.
     pub(super) fn checkpoint(&mut self, cx: &mut Context<'_, Self>) {
-        if self.pages.is_some() {
-            while let Some(pages) = &self.pages
-                && pages.is_due(self.durable, self.log)
-            {
-                let keys = self.page(Some(&pages.last));
-                self.write_page(pages.first, keys, cx);
-            }
-            return;
+        if self.paged_checkpoint.is_some() {
+            self.continue_checkpoint(cx);
+        } else if self.is_checkpoint_due() {
+            self.begin_checkpoint(cx);
         }
+    }
 
+    fn is_checkpoint_due(&self) -> bool {
         let state_bytes = self.table.estimated_bytes() as u64;
-        let is_due = match self.config.checkpoint_changes {
+        match self.config.checkpoint_changes {
             Some(changes) => self.log.changes >= changes.max(self.table.len()) as u64,
             None => self.log.exceeds(state_bytes.max(self.config.checkpoint_bytes_min)),
-        };
-        if !is_due {
-            return;
         }
+    }
 
-        let keys = self.page(None);
+    fn begin_checkpoint(&mut self, cx: &mut Context<'_, Self>) {
+        let keys = self.first_page();
         if self.fits_one_record(&keys) {
             return self.write_single_record(keys, cx);
         }
+
         self.log = LogSize::default();
         self.write_page(cx.last_token().next(), keys, cx);
     }
 
-    /// Whether a single `Record::Checkpoint` can hold the whole replica.
-    fn fits_one_record(&self, keys: &Keys) -> bool {
-        !keys.has_more && self.purges == Purges::default() && !self.is_disk_lost
+    fn continue_checkpoint(&mut self, cx: &mut Context<'_, Self>) {
+        while let Some(pages) = &self.paged_checkpoint
+            && pages.is_due(self.durable, self.log)
+        {
+            let keys = self.page_after(Some(&pages.last));
+            self.write_page(pages.first, keys, cx);
+        }
     }
 
-    fn write_single_record(&mut self, keys: Keys, cx: &mut Context<'_, Self>) {
+    /// Whether a single `Record::Checkpoint` can hold the whole replica. It has no field for the
+    /// purge state or for a lost disk, so a restart would forget them.
+    fn fits_one_record(&self, keys: &TablePage) -> bool {
+        keys.resume_after.is_none() && self.purges == Purges::default() && !self.is_disk_lost
+    }
+
+    /// Replaces the log with one `Record::Checkpoint`.
+    fn write_single_record(&mut self, keys: TablePage, cx: &mut Context<'_, Self>) {
         self.log = LogSize::default();
         let record = Record::Checkpoint {
             members: self.config.members().to_vec(),
@@ -136,19 +154,22 @@ impl EventualStore {
         };
         self.config.measure(&record, &mut self.log);
 
+        // The repeated cluster version precedes the checkpoint, and must be kept with it.
         let keep_from = cx.last_token().next();
         self.repeat_upgrade(cx);
         self.newest = cx.checkpoint(record, keep_from);
     }
 
-    fn write_page(&mut self, first: Token, keys: Keys, cx: &mut Context<'_, Self>) {
+    /// Writes a page of the checkpoint whose first page has the token `first`. After the last page,
+    /// the closing record keeps the log from `first` on: only all pages together hold every key.
+    fn write_page(&mut self, first: Token, keys: TablePage, cx: &mut Context<'_, Self>) {
         let page = Record::Page { written: keys.written, learned: keys.learned };
         self.config.measure(&page, &mut self.log);
 
         let newest = cx.persist(page);
-        self.pages = match keys.last {
-            Some(last) if keys.has_more => Some(Pages { first, newest, last }),
-            _ => {
+        self.paged_checkpoint = match keys.resume_after {
+            Some(last) => Some(Pages { first, newest, last }),
+            None => {
                 self.repeat_upgrade(cx);
                 cx.checkpoint(self.closing(), first);
                 None
@@ -164,17 +185,23 @@ impl EventualStore {
         }
     }
 
-    /// One page of the keys after `last`.
-    fn page(&self, last: Option<&Bytes>) -> Keys {
-        let (mut keys, mut bytes) = (Keys::default(), 0_usize);
+    fn first_page(&self) -> TablePage {
+        self.page_after(None)
+    }
+
+    /// One page of the keys after `last`. Its first key is taken whatever its size.
+    fn page_after(&self, last: Option<&Bytes>) -> TablePage {
+        let mut keys = TablePage::default();
+        let mut bytes = 0_usize;
+        let mut previous = None;
         for (item, is_written) in self.table.after(last) {
             bytes = bytes.saturating_add(estimated_bytes(&item));
-            if bytes > self.config.page_bytes_max && keys.last.is_some() {
-                keys.has_more = true;
+            if bytes > self.config.page_bytes_max && previous.is_some() {
+                keys.resume_after = previous;
                 break;
             }
 
-            keys.last = Some(item.key.clone());
+            previous = Some(item.key.clone());
             if is_written {
                 keys.written.push(item);
             } else {

@@ -21,43 +21,54 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId};
 
-use super::dropped::Dropped;
+use super::dropped::DroppedTombstones;
 use super::page::estimated_bytes;
 use super::repair::Transfer;
 use super::{EventualStore, KeyVersions, Message, Record};
 use crate::purge::{KEYS_MAX, NUMBER_MAX};
+
+/// The purge number of a replica that has entered none. Purges are numbered from 1.
+pub(super) const BEFORE_FIRST_PURGE: u64 = 0;
 
 impl EventualStore {
     /// Builds a versions message, tagged with the last purge that this replica has entered.
     pub(super) fn versions_message(&self, items: Vec<KeyVersions>, transfer: Transfer) -> Message {
         let is_answer_wanted = transfer == Transfer::PushPull;
         match self.purges.entered {
-            0 => Message::Versions { items, is_answer_wanted },
+            BEFORE_FIRST_PURGE => Message::Versions { items, is_answer_wanted },
             purge => Message::VersionsSince { purge, items, is_answer_wanted },
         }
     }
 
+    /// The member that leads purges; `None` if they are disabled.
     fn leader(&self) -> Option<NodeId> {
-        let leader = self.config.members().first().copied();
-        leader.filter(|_| self.config.purge_interval_ns.is_some())
+        let is_enabled = self.config.purge_interval_ns.is_some();
+        is_enabled.then(|| self.config.members()[0])
     }
 
-    /// Sets the time of the leader's next purge.
+    fn is_leader(&self) -> bool {
+        self.leader() == Some(self.config.id())
+    }
+
+    /// Sets the leader's timer to expire after this many purge intervals. Other members have none.
     pub(super) fn schedule_purge(&mut self, intervals: u64, cx: &Context<'_, Self>) {
-        let is_leader = self.leader() == Some(self.config.id());
-        let interval_ns = self.config.purge_interval_ns.filter(|_| is_leader);
-        let due = |interval_ns: u64| cx.now().plus_nanos(interval_ns.saturating_mul(intervals));
-        self.purge.due = interval_ns.map(due);
+        self.latest_purge.due = match self.config.purge_interval_ns {
+            Some(interval_ns) if self.is_leader() => {
+                Some(cx.now().plus_nanos(interval_ns.saturating_mul(intervals)))
+            }
+            _ => None,
+        };
     }
 
+    /// Handles the leader's timer: begins a purge, or repeats the request of the current one.
     pub(super) fn purge_if_due(&mut self, cx: &mut Context<'_, Self>) {
-        if self.purge.due.is_none_or(|due| cx.now() < due) {
+        if self.latest_purge.due.is_none_or(|due| cx.now() < due) {
             return;
         }
 
         // A purge is still in progress, so retransmit its request with backoff.
-        if self.purge.is_leading() {
-            let intervals = self.purge.next_backoff();
+        if self.latest_purge.is_leading() {
+            let intervals = self.latest_purge.next_backoff();
             self.schedule_purge(intervals, cx);
             return self.send_purge_requests(cx);
         }
@@ -66,7 +77,7 @@ impl EventualStore {
         let candidates = self.next_candidates();
         if !candidates.is_empty() && self.purges.entered < NUMBER_MAX {
             self.enter(self.purges.entered + 1, candidates, cx);
-            self.purge.lead(self.config.peers(), self.newest);
+            self.latest_purge.lead(self.config.peers(), self.newest);
             self.send_purge_requests(cx);
         }
     }
@@ -74,37 +85,42 @@ impl EventualStore {
     /// Returns the next batch of deleted keys, resuming where the last purge stopped. The batch
     /// fits into one message.
     fn next_candidates(&mut self) -> Vec<KeyVersions> {
-        let (mut candidates, mut bytes, mut has_more) = (Vec::new(), 0_usize, false);
-        for item in self.table.deleted(self.purge.last.as_ref()) {
+        let mut candidates = Vec::<KeyVersions>::new();
+        let mut bytes = 0_usize;
+        let mut resume_after = None;
+        for item in self.table.deleted(self.latest_purge.last.as_ref()) {
             bytes = bytes.saturating_add(estimated_bytes(&item));
-            has_more = candidates.len() >= KEYS_MAX
-                || bytes > self.config.page_bytes_max && !candidates.is_empty();
-            if has_more {
+            let is_full = candidates.len() >= KEYS_MAX || bytes > self.config.page_bytes_max;
+
+            // The first key is taken whatever its size.
+            if is_full && let Some(last) = candidates.last() {
+                resume_after = Some(last.key.clone());
                 break;
             }
             candidates.push(item);
         }
 
-        let last = candidates.last().map(|item| item.key.clone());
-        self.purge.last = last.filter(|_| has_more);
+        self.latest_purge.last = resume_after;
         candidates
     }
 
+    /// Enters a purge, and determines once which of its tombstones this replica holds.
     fn enter(&mut self, number: u64, candidates: Vec<KeyVersions>, cx: &mut Context<'_, Self>) {
         self.purges.entered = number;
         let table = &self.table;
-        self.purge.enter(candidates, |item| table.get(&item.key) == Some(&item.versions));
+        self.latest_purge.enter(candidates, |item| table.get(&item.key) == Some(&item.versions));
         self.persist_purges(Vec::new(), cx);
     }
 
+    /// Logs the purge state, and the keys that were dropped with this change of it.
     fn persist_purges(&mut self, keys: Vec<Bytes>, cx: &mut Context<'_, Self>) {
         self.persist(Record::Purged { purges: self.purges, keys }, cx);
     }
 
     fn send_purge_requests(&mut self, cx: &mut Context<'_, Self>) {
-        self.purge.pace_requests(cx.now(), estimated_bytes);
+        self.latest_purge.pace_requests(cx.now(), estimated_bytes);
         let purge = self.purges.entered;
-        for (peer, items) in self.purge.pending_requests() {
+        for (peer, items) in self.latest_purge.pending_requests() {
             cx.send_after(peer, Message::Purge { purge, items }, self.newest);
         }
     }
@@ -122,7 +138,7 @@ impl EventualStore {
                 && self.config.allows(&item.key, &item.versions)
         };
         if self.leader() != Some(from) || purge > NUMBER_MAX || !items.iter().all(is_valid) {
-            self.messages_refused = self.messages_refused.saturating_add(1);
+            self.discarded.count_rejected();
             return;
         }
 
@@ -130,10 +146,11 @@ impl EventualStore {
             self.enter(purge, items, cx);
         }
 
-        // A duplicate request gets the original response, because this replica has sent versions
-        // since.
+        // A duplicate request gets the original response. Versions that this replica has sent since
+        // then pass as later than the purge, and could still contain a value that was deleted after
+        // the first request.
         let is_current = purge == self.purges.entered;
-        let places = if is_current { self.purge.held() } else { Vec::new() };
+        let places = if is_current { self.latest_purge.held() } else { Vec::new() };
         let purge = self.purges.entered;
         cx.send_after(from, Message::PurgeHeld { purge, places }, self.newest);
     }
@@ -146,13 +163,13 @@ impl EventualStore {
         indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !indices.is_sorted() {
-            self.messages_refused = self.messages_refused.saturating_add(1);
+        if !self.is_leader() || purge > NUMBER_MAX || !indices.is_sorted() {
+            self.discarded.count_rejected();
         } else if purge > self.purges.entered {
             // This node led later purges before it lost its disk.
             self.enter(purge, Vec::new(), cx);
         } else if purge == self.purges.entered {
-            self.purge.record_held(from, indices);
+            self.latest_purge.record_held(from, indices);
             self.try_complete_purge(cx);
         }
     }
@@ -160,7 +177,7 @@ impl EventualStore {
     /// Completes the leader's purge when all peers have responded and its own tombstones are
     /// durable.
     pub(super) fn try_complete_purge(&mut self, cx: &mut Context<'_, Self>) {
-        let Some(places) = self.purge.end(self.durable) else {
+        let Some(places) = self.latest_purge.end(self.durable) else {
             return;
         };
 
@@ -174,8 +191,9 @@ impl EventualStore {
         }
 
         // Start the next purge immediately if candidates remain.
-        let has_more = self.purge.last.is_some();
-        self.schedule_purge(u64::from(!has_more), cx);
+        let has_more = self.latest_purge.last.is_some();
+        let intervals = if has_more { 0 } else { 1 };
+        self.schedule_purge(intervals, cx);
     }
 
     /// Ends a purge at a member: all members held these candidates.
@@ -187,7 +205,7 @@ impl EventualStore {
         cx: &mut Context<'_, Self>,
     ) {
         if self.leader() != Some(from) {
-            self.messages_refused = self.messages_refused.saturating_add(1);
+            self.discarded.count_rejected();
         } else if purge == self.purges.entered {
             self.drop_candidates(indices, cx);
         }
@@ -196,7 +214,8 @@ impl EventualStore {
     /// Drops the candidates with these indexes, unless they were written again.
     fn drop_candidates(&mut self, indices: &[u32], cx: &mut Context<'_, Self>) {
         let mut tombstones = BTreeMap::new();
-        for KeyVersions { key, versions } in self.purge.take(indices) {
+        for KeyVersions { key, versions } in self.latest_purge.take(indices) {
+            // Any other state includes a later write, which dropping the key would lose.
             if self.table.get(&key) == Some(&versions) {
                 let number = versions.context().get(self.config.slot());
                 self.purges.floor = self.purges.floor.max(number);
@@ -208,15 +227,17 @@ impl EventualStore {
         if !tombstones.is_empty() {
             self.purges.dropped = self.purges.entered;
             self.persist_purges(tombstones.keys().cloned().collect(), cx);
+
+            // The leader takes tombstones back, so that it purges again what a member has kept.
             if self.leader() != Some(self.config.id()) {
-                self.dropped = Dropped::new(tombstones, cx.now());
+                self.dropped_tombstones = Some(DroppedTombstones::new(tombstones, cx.now()));
             }
         }
     }
 
     /// Whether this is a purged tombstone that its sender is about to drop too (`dropped.rs`).
     pub(super) fn is_purged_copy(&self, from: NodeId, purge: u64, item: &KeyVersions) -> bool {
-        self.dropped.contains(item)
+        self.dropped_tombstones.as_ref().is_some_and(|dropped| dropped.contains(item))
             && purge == self.purges.dropped
             && self.leader() != Some(from)
             && self.table.get(&item.key).is_none()

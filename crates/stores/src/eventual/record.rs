@@ -5,9 +5,9 @@ use core::slice;
 
 use transport::{Bytes, NodeId, Stored};
 
-use super::forms::{self, Values};
-use super::table::Table;
-use super::{Config, ConfigError, KeyVersions, Purges, Versions};
+use super::formats::ValueKind;
+use super::table::{Origin, Table};
+use super::{Config, ConfigError, KeyVersions, Purges};
 use crate::pages::{self, LogSize, Role};
 
 /// A record of a replica's write-ahead log. Recovery accepts the records in the order in which they
@@ -151,49 +151,9 @@ pub enum RecoverError {
     },
 }
 
-impl Config {
-    /// Whether a replica with this configuration could hold these versions.
-    pub(super) fn allows(&self, key: &[u8], versions: &Versions) -> bool {
-        self.exceeded(key, versions).is_none() && versions.is_well_formed(self.members().len())
-    }
-
-    /// The limit that these versions exceed, if any.
-    pub(super) fn exceeded(&self, key: &[u8], versions: &Versions) -> Option<&'static str> {
-        let siblings_max = self.siblings_max.saturating_mul(self.members().len());
-        let bytes_max = |value: &[u8]| match self.values {
-            Values::Crdts if forms::needs_upgrade(value) => {
-                self.value_bytes_max.saturating_mul(self.members().len())
-            }
-            _ => self.value_bytes_max,
-        };
-
-        let mut values = versions.values();
-        if key.len() > self.key_bytes_max {
-            Some("key_bytes_max")
-        } else if versions.siblings().len() > siblings_max {
-            Some("siblings_max")
-        } else if values.any(|value| value.len() > bytes_max(value)) {
-            Some("value_bytes_max")
-        } else {
-            None
-        }
-    }
-
-    /// The maximum number of keys on a replica.
-    pub(super) fn all_keys_max(&self) -> usize {
-        self.capacity_per_member().saturating_mul(self.members().len())
-    }
-
-    /// The table capacity per member. Each member writes at most `keys_max` keys, and as many
-    /// purged tombstones can reappear from a peer that has not yet completed the purge.
-    pub(super) const fn capacity_per_member(&self) -> usize {
-        self.keys_max.saturating_mul(2)
-    }
-}
-
-/// The durable state of a replica.
+/// The state that the log restores. Each field is that of the same name in the store.
 #[derive(Debug)]
-pub(super) struct Durable {
+pub(super) struct Recovered {
     pub(super) table: Table,
     pub(super) purges: Purges<u64>,
     pub(super) is_disk_lost: bool,
@@ -203,68 +163,89 @@ pub(super) struct Durable {
 }
 
 /// Replays the records, oldest first.
-pub(super) fn fold(
+pub(super) fn replay(
     config: &Config,
     mut records: Vec<Stored<Record>>,
-) -> Result<Durable, RecoverError> {
-    let is_upgraded =
-        config.values == Values::Crdts && records.iter().any(|stored| stored.record.is_upgrade());
-    let replaced = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
-    let replaced: Vec<_> = records.drain(..replaced).collect();
+) -> Result<Recovered, RecoverError> {
+    // The cluster version is logged just before a checkpoint, so search the replaced records too.
+    let is_upgraded = config.values == ValueKind::Crdts
+        && records.iter().any(|stored| stored.record.is_upgrade());
+    let replaced_len = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
+    let replaced: Vec<_> = records.drain(..replaced_len).collect();
 
-    let mut durable = Durable {
+    let mut recovered = Recovered {
         table: Table::new(config.values),
         purges: Purges::default(),
         is_disk_lost: false,
         is_upgraded,
         log: LogSize::default(),
     };
-    let Durable { table, purges, is_disk_lost, log, .. } = &mut durable;
-
     for stored in records {
+        let log = &mut recovered.log;
         config.measure(&stored.record, log);
-        match stored.record {
+        recovered.apply(config, stored.record, &replaced)?;
+    }
+    Ok(recovered)
+}
+
+impl Recovered {
+    /// Applies one record. `replaced` are the records that the latest checkpoint replaces.
+    fn apply(
+        &mut self,
+        config: &Config,
+        record: Record,
+        replaced: &[Stored<Record>],
+    ) -> Result<(), RecoverError> {
+        let table = &mut self.table;
+        match record {
             Record::Changed(items) => {
                 for item in items {
-                    restore_key(config, table, item, false)?;
+                    restore_key(config, table, item, Origin::Other)?;
                 }
             }
-            Record::Written(item) => restore_key(config, table, item, true)?,
+            Record::Written(item) => restore_key(config, table, item, Origin::OwnDot)?,
+            // The members define the slots, so these clocks would count the writes of other nodes.
             Record::Checkpoint { members, .. } | Record::Closing { members, .. }
                 if members != config.members() =>
             {
                 return Err(RecoverError::OtherMembers { members });
             }
             Record::Checkpoint { written, learned, .. } => {
-                for (items, has_own_dot) in [(written, true), (learned, false)] {
-                    for item in items {
-                        if table.get(&item.key).is_some() {
-                            return Err(RecoverError::RepeatedKey { key: item.key });
-                        }
-                        restore_key(config, table, item, has_own_dot)?;
+                for (item, origin) in with_origins(written, learned) {
+                    if table.get(&item.key).is_some() {
+                        return Err(RecoverError::RepeatedKey { key: item.key });
                     }
+                    restore_key(config, table, item, origin)?;
                 }
-                check_complete(table, &replaced)?;
+                check_complete(table, replaced)?;
             }
+            // Writes continue between pages, so a page may repeat the key of an earlier record.
             Record::Page { written, learned } => {
-                for (items, has_own_dot) in [(written, true), (learned, false)] {
-                    for item in items {
-                        restore_key(config, table, item, has_own_dot)?;
-                    }
+                for (item, origin) in with_origins(written, learned) {
+                    restore_key(config, table, item, origin)?;
                 }
             }
-            Record::Closing { purges: latest, is_disk_lost: is_lost, .. } => {
-                *purges = latest;
-                *is_disk_lost |= is_lost;
+            Record::Closing { purges, is_disk_lost, .. } => {
+                self.purges = purges;
+                self.is_disk_lost |= is_disk_lost;
             }
-            Record::Purged { purges: latest, keys } => {
-                *purges = latest;
+            Record::Purged { purges, keys } => {
+                self.purges = purges;
                 keys.iter().for_each(|key| table.remove(key));
             }
-            Record::DiskLost => *is_disk_lost = true,
+            Record::DiskLost => self.is_disk_lost = true,
         }
+        Ok(())
     }
-    Ok(durable)
+}
+
+/// The keys of a checkpoint or of one of its pages.
+fn with_origins(
+    written: Vec<KeyVersions>,
+    learned: Vec<KeyVersions>,
+) -> impl Iterator<Item = (KeyVersions, Origin)> {
+    let written = written.into_iter().map(|item| (item, Origin::OwnDot));
+    written.chain(learned.into_iter().map(|item| (item, Origin::Other)))
 }
 
 /// Checks that a single-record checkpoint contains every earlier key. It must, because it is only
@@ -286,10 +267,10 @@ fn restore_key(
     config: &Config,
     table: &mut Table,
     item: KeyVersions,
-    has_own_dot: bool,
+    origin: Origin,
 ) -> Result<(), RecoverError> {
     let KeyVersions { key, versions } = item;
-    if let Some(limit) = config.exceeded(&key, &versions) {
+    if let Some(limit) = config.exceeded_limit(&key, &versions) {
         return Err(RecoverError::AboveLimit { key, limit });
     }
     if !config.allows(&key, &versions) || versions.is_unwritten() {
@@ -304,7 +285,7 @@ fn restore_key(
         }
     }
 
-    table.set(key, versions, has_own_dot);
+    table.set(key, versions, origin);
     if table.len() > config.all_keys_max() {
         let keys_max = config.all_keys_max();
         return Err(RecoverError::TooManyKeys { keys_max });

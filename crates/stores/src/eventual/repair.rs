@@ -10,11 +10,10 @@ use core::mem;
 use clocks::Dot;
 use transport::{Bytes, Context, NodeId, Warning};
 
-use super::announcement::is_announcement;
-use super::forms::Values;
+use super::formats::ValueKind;
 use super::page::{Page, estimated_bytes};
-use super::probe::Probe;
-use super::{Event, EventualStore, KeyVersions, Message, Record, Versions};
+use super::table::Origin;
+use super::{Event, EventualStore, KeyVersions, Record, Versions};
 
 /// Whether the receiver of versions responds. It is `is_answer_wanted` on the wire.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -23,6 +22,12 @@ pub(super) enum Transfer {
     Push,
     /// It also returns its merged versions if they differ, so that one exchange repairs both sides.
     PushPull,
+}
+
+impl Transfer {
+    pub(super) const fn from_wire(is_answer_wanted: bool) -> Self {
+        if is_answer_wanted { Self::PushPull } else { Self::Push }
+    }
 }
 
 /// The versions of a key after a peer's were merged into this replica's.
@@ -60,63 +65,26 @@ impl EventualStore {
         }
     }
 
-    pub(super) fn on_message(
-        &mut self,
-        from: NodeId,
-        message: Message,
-        cx: &mut Context<'_, Self>,
-    ) {
-        if !self.config.is_peer(from) {
-            self.messages_refused = self.messages_refused.saturating_add(1);
-            return;
-        }
-
-        // Records and waiting responses must stay bounded when the disk hangs.
-        let behind = self.newest.0.saturating_sub(self.durable.0);
-        if behind > self.config.requests_max as u64 {
-            self.messages_shed = self.messages_shed.saturating_add(1);
-            return;
-        }
-
-        if let Some(probe) = Probe::of(&message) {
-            return self.on_probe(from, &probe, cx);
-        }
-        if is_announcement(&message) {
-            return self.on_announcement(from, cx.now());
-        }
-
-        self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
-        match message {
-            Message::Versions { items, is_answer_wanted } => {
-                self.on_versions(from, 0, items, is_answer_wanted, cx)
-            }
-            Message::VersionsSince { purge, items, is_answer_wanted } => {
-                self.on_versions(from, purge, items, is_answer_wanted, cx)
-            }
-            Message::Compare { parts } => self.on_compare(from, &parts, cx),
-            Message::Purge { purge, items } => self.on_purge(from, purge, items, cx),
-            Message::PurgeHeld { purge, places } => self.on_purge_held(from, purge, &places, cx),
-            Message::PurgeEnd { purge, places } => self.on_purge_end(from, purge, &places, cx),
-        }
-    }
-
-    fn on_versions(
+    /// Merges and logs the versions from a peer, whose last entered purge was `purge`.
+    pub(super) fn on_versions(
         &mut self,
         from: NodeId,
         purge: u64,
         items: Vec<KeyVersions>,
-        is_answer_wanted: bool,
+        transfer: Transfer,
         cx: &mut Context<'_, Self>,
     ) {
         // A message from before the last purge could resurrect values of the purged keys.
         if purge < self.purges.dropped {
-            self.messages_outdated = self.messages_outdated.saturating_add(1);
-            return;
+            return self.discarded.count_outdated();
         }
-        if is_answer_wanted {
+
+        // Only the pages of an exchange are push-pull.
+        if transfer == Transfer::PushPull {
             self.partner.on_page(from, cx.now(), self.config.exchange_interval_ns);
         }
 
+        // `changed` is the next record, and `changed_bytes` its estimated size.
         let mut changed = Vec::new();
         let mut changed_bytes = 0_usize;
         let mut response = Page::default();
@@ -128,11 +96,13 @@ impl EventualStore {
                 self.reject_versions(from, item, cx);
                 continue;
             };
+
+            // Do this before the table changes, which would erase the evidence.
             self.detect_lost_disk(from, &item, cx);
 
             let key = item.key.clone();
             let ours = KeyVersions { key, versions: merged.versions };
-            if is_answer_wanted
+            if transfer == Transfer::PushPull
                 && ours.versions != item.versions
                 && !self.in_flight.contains_versions(from, &ours.key, cx.now())
             {
@@ -148,8 +118,9 @@ impl EventualStore {
                     changed_bytes = 0;
                 }
                 changed_bytes = changed_bytes.saturating_add(bytes);
+
                 self.in_flight.insert_received(&ours.key, bytes, cx.now());
-                self.set_versions(&ours, false);
+                self.table.set(ours.key.clone(), ours.versions.clone(), Origin::Other);
                 changed.push(ours);
             }
         }
@@ -169,17 +140,21 @@ impl EventualStore {
     fn detect_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         let slot = self.config.slot();
         let held = self.table.get(&item.key);
-        let known = held.map_or(0, |versions| versions.context().get(slot)).max(self.purges.floor);
-        let siblings = item.versions.siblings().iter();
+        let siblings = item.versions.siblings();
+
+        // This node's writes up to the floor may be missing because it has purged them.
+        let own_counter = held.map_or(0, |versions| versions.context().get(slot));
+        let known = own_counter.max(self.purges.floor);
+        let is_unknown_own_write = |dot: Dot<usize>| dot.actor == slot && dot.number() > known;
         let mut is_lost = match self.config.values {
             // A client's context can add any write to the clock, so only a sibling proves that the
             // write happened.
-            Values::Opaque => {
-                siblings.clone().any(|it| it.dot.actor == slot && it.dot.number() > known)
-            }
-            Values::Crdts => item.versions.context().get(slot) > known,
+            ValueKind::Opaque => siblings.iter().any(|theirs| is_unknown_own_write(theirs.dot)),
+            // Clients supply no contexts here, so the clock also proves a write that was replaced.
+            ValueKind::Crdts => item.versions.context().get(slot) > known,
         };
 
+        // A node assigns a dot twice only if it has lost the record of the first time.
         for theirs in siblings {
             let ours = held.and_then(|versions| versions.sibling(theirs.dot));
             if ours.is_some_and(|ours| ours.value != theirs.value) {
@@ -188,6 +163,7 @@ impl EventualStore {
             }
         }
 
+        // The event invites a restart, so it waits for the record that keeps writes rejected.
         if is_lost && !self.is_disk_lost {
             self.is_disk_lost = true;
             self.persist(Record::DiskLost, cx);
@@ -199,8 +175,10 @@ impl EventualStore {
     /// Warns of a dot with two values, and sends this replica's value to the node that reused the
     /// dot. The merge keeps only one of them, so that node might never see the conflict.
     fn report_reuse(&self, key: &Bytes, dot: Dot<usize>, cx: &mut Context<'_, Self>) {
-        let Some((&node, versions)) = self.config.members().get(dot.actor).zip(self.table.get(key))
-        else {
+        let Some(&node) = self.config.members().get(dot.actor) else {
+            return;
+        };
+        let Some(versions) = self.table.get(key) else {
             return;
         };
 
@@ -217,11 +195,13 @@ impl EventualStore {
         }
     }
 
+    /// Counts versions that cannot be merged. If they exceed a limit, it also backs off and warns,
+    /// because every exchange would resend them.
     fn reject_versions(&mut self, peer: NodeId, item: KeyVersions, cx: &mut Context<'_, Self>) {
-        self.messages_refused = self.messages_refused.saturating_add(1);
+        self.discarded.count_rejected();
         let KeyVersions { key, versions } = item;
         let interval_ns = self.config.exchange_interval_ns;
-        if self.config.exceeded(&key, &versions).is_some()
+        if self.config.exceeded_limit(&key, &versions).is_some()
             && self.partner.back_off(peer, cx.now(), interval_ns)
         {
             cx.emit_early(Event::LimitsDiffer { peer, key });
@@ -231,7 +211,7 @@ impl EventualStore {
     /// Merges `item` with this replica's versions of the key. Returns `None` if no correct member
     /// could have sent it.
     fn merged(&self, item: &KeyVersions) -> Option<Merged> {
-        let (key, theirs) = (&item.key, &item.versions);
+        let KeyVersions { key, versions: theirs } = item;
         if !self.config.allows(key, theirs) {
             return None;
         }
@@ -251,6 +231,7 @@ impl EventualStore {
     }
 
     /// Whether the table has room for a new key, excluding the capacity reserved for local writes.
+    /// Without that reserve, a peer that sends too many keys could block this node's own writes.
     fn has_room(&self) -> bool {
         let all_keys_max = self.config.all_keys_max();
         let others_max = all_keys_max.saturating_sub(self.config.capacity_per_member());

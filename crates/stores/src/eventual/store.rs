@@ -1,20 +1,36 @@
-//! The process of the eventual store: input dispatch and client requests.
+//! The process of the eventual store: its state, input dispatch and client requests.
+//!
+//! | module | handles | changes, besides the log and the counters |
+//! |---|---|---|
+//! | this one | requests | `table`, `responses` |
+//! | `repair.rs` | versions from and to peers | `table`, `in_flight`, `partner`, `is_disk_lost` |
+//! | `anti_entropy.rs` | the exchange timer, and comparisons | `exchange_at`, `partner`; expires `dropped_tombstones` |
+//! | `announcement.rs` | announcements of large pages | `partner` |
+//! | `probe.rs` | probes | `in_flight` |
+//! | `purge.rs` | tombstone garbage collection | `table`, `purges`, `latest_purge`, `dropped_tombstones` |
+//! | `log.rs` | records and checkpoints | `newest`, `paged_checkpoint`, `is_upgraded` |
+//! | `fit.rs` | the environment's size limit | `config` |
 
-use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec;
 use alloc::vec::Vec;
 
 use clocks::ClockError;
 use transport::{
-    Bytes, Context, Input, LimitError, Limits, Process, Recover, RequestId, Stored, Time, Token,
+    Bytes, Context, Input, LimitError, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
-use super::dropped::Dropped;
+use super::announcement::is_announcement;
+use super::dropped::DroppedTombstones;
 use super::fit::WriteLimits;
 use super::in_flight::InFlight;
 use super::partner::Partner;
+use super::probe::Probe;
+use super::purge::BEFORE_FIRST_PURGE;
 use super::record;
-use super::table::Table;
+use super::repair::Transfer;
+use super::responses::PendingResponses;
+use super::table::{Origin, Table};
 use super::versions::CLAIM_MAX;
 use super::{
     CausalContext, Config, Event, KeyVersions, Message, Purges, Record, RecoverError, Refusal,
@@ -39,32 +55,63 @@ use crate::purge::Purge;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct EventualStore {
     pub(super) config: Config,
+    /// Every key, including changes that are not durable yet. A key's versions only grow, until a
+    /// purge drops it.
     pub(super) table: Table,
-    /// The time of the next comparison with a peer.
+    /// When the exchange timer expires; `None` before the start, and without peers.
     pub(super) exchange_at: Option<Time>,
+    /// The peer with which this replica reconciles.
     pub(super) partner: Partner,
+    /// What may still be queued for each peer, and must not be sent again yet.
     pub(super) in_flight: InFlight,
+    /// The purge numbers and the floor. Every change is logged in the same step.
     pub(super) purges: Purges<u64>,
-    pub(super) purge: Purge<KeyVersions>,
-    pub(super) dropped: Dropped,
-    /// This node has detected that it lost its storage.
+    /// The progress of the purge `purges.entered`, and the leader's timer. A restart loses it.
+    pub(super) latest_purge: Purge<KeyVersions>,
+    /// What the purge `purges.dropped` has dropped here, until that expires. Always `None` at the
+    /// leader.
+    pub(super) dropped_tombstones: Option<DroppedTombstones>,
+    /// Whether this node has detected that it lost its storage. It is logged, and never cleared.
     pub(super) is_disk_lost: bool,
     /// Whether the log records that the CRDT store's cluster version 1 is in force.
     pub(super) is_upgraded: bool,
+    /// The size of the log since the latest checkpoint began.
     pub(super) log: LogSize,
-    pub(super) pages: Option<Pages>,
-    /// The newest record of this replica, for which responses and messages wait. Records of a
-    /// wrapper do not count.
+    /// The checkpoint of several records that is being written, if any.
+    pub(super) paged_checkpoint: Option<Pages>,
+    /// The record for which responses and messages wait: the newest one, except that the records of
+    /// a paged checkpoint or of a wrapper do not count. [`Token::NONE`] while the log is empty.
     pub(super) newest: Token,
-    /// Every record up to here is durable.
+    /// Every record up to here is durable. It may be ahead of `newest`.
     pub(super) durable: Token,
-    /// Requests whose responses wait for the disk, in the order of their tokens.
-    waiting: VecDeque<(Token, RequestId)>,
-    /// The IDs of the requests in `waiting`.
-    waiting_ids: BTreeSet<RequestId>,
-    pub(super) messages_refused: u64,
-    pub(super) messages_shed: u64,
-    pub(super) messages_outdated: u64,
+    /// At most `requests_max` responses that wait for the disk.
+    responses: PendingResponses,
+    pub(super) discarded: Discarded,
+}
+
+/// The numbers of messages that were discarded since the start, by reason.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Discarded {
+    /// Messages, or keys in them, that no member could have sent.
+    rejected: u64,
+    /// Messages that arrived while the disk was too far behind.
+    shed: u64,
+    /// Versions from before a purge.
+    outdated: u64,
+}
+
+impl Discarded {
+    pub(super) const fn count_rejected(&mut self) {
+        self.rejected = self.rejected.saturating_add(1);
+    }
+
+    const fn count_shed(&mut self) {
+        self.shed = self.shed.saturating_add(1);
+    }
+
+    pub(super) const fn count_outdated(&mut self) {
+        self.outdated = self.outdated.saturating_add(1);
+    }
 }
 
 impl EventualStore {
@@ -96,27 +143,27 @@ impl EventualStore {
     /// The number of responses that wait for the disk. It never exceeds `requests_max`.
     #[must_use]
     pub fn waiting_len(&self) -> usize {
-        self.waiting.len()
+        self.responses.len()
     }
 
     /// The number of messages, or keys in them, that were rejected because no member could have
     /// sent them.
     #[must_use]
     pub const fn messages_refused(&self) -> u64 {
-        self.messages_refused
+        self.discarded.rejected
     }
 
     /// The number of messages that were dropped because the disk was too far behind.
     #[must_use]
     pub const fn messages_shed(&self) -> u64 {
-        self.messages_shed
+        self.discarded.shed
     }
 
     /// The number of messages that were dropped because they are older than a purge. Repair sends
     /// their content again.
     #[must_use]
     pub const fn messages_outdated(&self) -> u64 {
-        self.messages_outdated
+        self.discarded.outdated
     }
 
     /// The number of deleted keys that have not been purged.
@@ -153,7 +200,8 @@ impl Process for EventualStore {
             Input::Message { from, message } => self.on_message(from, message, cx),
             Input::Request(request) => self.on_request(request, cx),
             Input::Durable(token) => {
-                self.on_durable(token);
+                self.durable = self.durable.max(token);
+                self.responses.release(self.durable);
                 self.try_complete_purge(cx);
             }
             Input::Wake => {
@@ -163,16 +211,11 @@ impl Process for EventualStore {
         }
 
         self.checkpoint(cx);
-        debug_assert_eq!(
-            self.waiting.len(),
-            self.waiting_ids.len(),
-            "each waiting request has one ID"
-        );
         debug_assert!(self.keys_written() <= self.table.len(), "written keys are held");
     }
 
     fn deadline(&self) -> Option<Time> {
-        match (self.exchange_at, self.purge.due) {
+        match (self.exchange_at, self.latest_purge.due) {
             (Some(exchange), Some(purge)) => Some(exchange.min(purge)),
             (exchange, purge) => exchange.or(purge),
         }
@@ -183,9 +226,48 @@ impl Process for EventualStore {
     }
 }
 
+// Messages.
+impl EventualStore {
+    fn on_message(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Self>) {
+        if !self.config.is_peer(from) {
+            return self.discarded.count_rejected();
+        }
+
+        // Records and waiting responses must stay bounded when the disk hangs.
+        let records_pending = self.newest.0.saturating_sub(self.durable.0);
+        if records_pending > self.config.requests_max as u64 {
+            return self.discarded.count_shed();
+        }
+
+        // These two are encoded as other variants, so they must be recognized first.
+        if let Some(probe) = Probe::of(&message) {
+            return self.on_probe(from, &probe, cx);
+        }
+        if is_announcement(&message) {
+            return self.on_announcement(from, cx.now());
+        }
+
+        self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
+        match message {
+            Message::Versions { items, is_answer_wanted } => {
+                let transfer = Transfer::from_wire(is_answer_wanted);
+                self.on_versions(from, BEFORE_FIRST_PURGE, items, transfer, cx);
+            }
+            Message::VersionsSince { purge, items, is_answer_wanted } => {
+                self.on_versions(from, purge, items, Transfer::from_wire(is_answer_wanted), cx);
+            }
+            Message::Compare { parts } => self.on_compare(from, &parts, cx),
+            Message::Purge { purge, items } => self.on_purge(from, purge, items, cx),
+            Message::PurgeHeld { purge, places } => self.on_purge_held(from, purge, &places, cx),
+            Message::PurgeEnd { purge, places } => self.on_purge_end(from, purge, &places, cx),
+        }
+    }
+}
+
 /// Whether a delete of a known key advances the key's clock.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Deletes {
+    /// A delete only merges its context into the clock.
     Plain,
     /// A delete gets a dot like a put, so that a session can wait for it.
     Numbered,
@@ -205,6 +287,8 @@ impl EventualStore {
         }
     }
 
+    /// Validates and executes a request. The caller emits the response after `newest`, and calls
+    /// [`await_disk`](Self::await_disk). A rejected request changes nothing.
     pub(super) fn perform(
         &mut self,
         request: &Request,
@@ -213,69 +297,72 @@ impl EventualStore {
     ) -> Result<Reply, Refusal> {
         self.check(request)?;
 
-        let (slot, key) = (self.config.slot(), request.key());
+        // Work on a copy, so that an error leaves the table unchanged.
+        let slot = self.config.slot();
+        let key = request.key();
         let held = self.table.get(key);
-        let mut versions = held.unwrap_or(self.config.unwritten()).clone();
+        let versions = held.unwrap_or(self.config.unwritten()).clone();
+        let mut item = KeyVersions { key: key.clone(), versions };
 
-        let first_above = self.first_above(key);
+        // A key that this node first learns from a client's context counts as written here.
         let delete_has_dot = held.is_none() || deletes == Deletes::Numbered;
-        let (dot, has_changed) = match request {
-            Request::Get { .. } => (None, false),
+        match request {
+            Request::Get { .. } => Ok(Reply::Found { item }),
             Request::Put { value, context, .. } => {
-                self.check_room(key, value, &versions, context)?;
-                let value = value.clone();
-                versions.begin_above(slot, first_above).map_err(refusal)?;
-                let dot = versions.put(slot, context.clock(), value);
-                (Some(dot.map_err(refusal)?), true)
+                self.check_siblings(value, &item.versions, context)?;
+                self.check_key_count(key)?;
+
+                let versions = &mut item.versions;
+                versions.begin_above(slot, self.counter_floor(key)).map_err(refusal)?;
+                let dot = versions.put(slot, context.clock(), value.clone()).map_err(refusal)?;
+                self.commit(&item, Origin::OwnDot, cx);
+                Ok(Reply::Written { dot, item })
             }
             Request::Delete { context, .. } if delete_has_dot && !context.is_empty() => {
-                // A key that this node first learns from a client's context counts as written here.
-                self.check_keys(key)?;
-                versions.begin_above(slot, first_above).map_err(refusal)?;
-                let dot = versions.delete_with_dot(slot, context.clock());
-                (Some(dot.map_err(refusal)?), true)
+                self.check_key_count(key)?;
+
+                item.versions.begin_above(slot, self.counter_floor(key)).map_err(refusal)?;
+                item.versions.delete_with_dot(slot, context.clock()).map_err(refusal)?;
+                self.commit(&item, Origin::OwnDot, cx);
+                Ok(Reply::Deleted { item })
             }
             Request::Delete { context, .. } => {
-                let has_changed = versions.delete(context.clock());
-                (None, has_changed.map_err(refusal)?)
+                let has_changed = item.versions.delete(context.clock()).map_err(refusal)?;
+                if has_changed {
+                    self.commit(&item, Origin::Other, cx);
+                }
+                Ok(Reply::Deleted { item })
             }
-        };
-
-        let key = key.clone();
-        let item = KeyVersions { key, versions };
-        if has_changed {
-            self.set_versions(&item, dot.is_some());
-            let record = match dot {
-                Some(_) => Record::Written(item.clone()),
-                None => Record::Changed(vec![item.clone()]),
-            };
-            self.persist(record, cx);
-            self.replicate(&item, cx);
         }
-
-        Ok(match (request, dot) {
-            (Request::Get { .. }, _) => Reply::Found { item },
-            (Request::Put { .. }, Some(dot)) => Reply::Written { dot, item },
-            (Request::Put { .. } | Request::Delete { .. }, _) => Reply::Deleted { item },
-        })
     }
 
-    /// The number that this node's next write of the key must exceed. Its first write of a key is
-    /// numbered above all its writes of purged keys.
-    pub(super) fn first_above(&self, key: &[u8]) -> u64 {
-        match self.table.is_written(key) {
-            true => 0,
-            false => self.purges.floor,
-        }
+    /// Stores, logs and replicates the result of a local write.
+    fn commit(&mut self, item: &KeyVersions, origin: Origin, cx: &mut Context<'_, Self>) {
+        self.table.set(item.key.clone(), item.versions.clone(), origin);
+        let record = match origin {
+            Origin::OwnDot => Record::Written(item.clone()),
+            Origin::Other => Record::Changed(vec![item.clone()]),
+        };
+        self.persist(record, cx);
+        self.replicate(item, cx);
+    }
+
+    /// The number that this node's next write of the key must exceed, whatever the key's clock
+    /// says.
+    ///
+    /// Its first write of a key is numbered above all its writes of purged keys. Otherwise a
+    /// context from before the purge could cover the new write, and discard it unseen.
+    pub(super) fn counter_floor(&self, key: &[u8]) -> u64 {
+        if self.table.is_written(key) { 0 } else { self.purges.floor }
     }
 
     /// Validates a request before it is executed.
     pub(super) fn check(&self, request: &Request) -> Result<(), Refusal> {
         let config = &self.config;
-        if self.waiting_ids.contains(&request.id()) {
+        if self.responses.contains(request.id()) {
             return Err(Refusal::RepeatedId);
         }
-        if self.waiting.len() >= config.requests_max {
+        if self.responses.len() >= config.requests_max {
             let requests_max = config.requests_max;
             return Err(Refusal::Overloaded { requests_max });
         }
@@ -287,7 +374,9 @@ impl EventualStore {
             return Err(Refusal::KeyTooLong { bytes_max });
         }
 
-        if self.is_disk_lost && request.context().is_some() {
+        // A node that has lost its storage could assign one of its earlier dots to another value.
+        let is_write = request.context().is_some();
+        if self.is_disk_lost && is_write {
             return Err(Refusal::DiskLost);
         }
         if let Request::Put { value, .. } = request
@@ -296,6 +385,8 @@ impl EventualStore {
             let bytes_max = writes.merged_bytes_max;
             return Err(Refusal::ValueTooLong { bytes_max });
         }
+
+        // Such a delete would report success, and remove nothing.
         if let Request::Delete { key, context, .. } = request
             && context.is_empty()
             && !config.allows_empty_deletes
@@ -309,6 +400,7 @@ impl EventualStore {
 
     /// Validates a context. It may be ahead of this replica, except in this node's own counter.
     fn check_context(&self, key: &[u8], context: &CausalContext) -> Result<(), Refusal> {
+        // The counters of different keys are unrelated, so that context could cover future writes.
         if !context.is_of(key) {
             return Err(Refusal::ContextOfAnotherKey);
         }
@@ -318,11 +410,16 @@ impl EventualStore {
             let epoch = context.epoch();
             return Err(Refusal::ContextOfAnotherEpoch { epoch });
         }
-        let (slots, members) = (context.slots(), self.config.members().len());
+
+        // The default context has no slots.
+        let slots = context.slots();
+        let members = self.config.members().len();
         if slots != 0 && slots != members {
             return Err(Refusal::ContextWidth { slots, members });
         }
 
+        // No client can have seen a write of this node that this node lacks. Claims about other
+        // nodes have a fixed bound, so that every replica can merge what one has accepted.
         let held = self.table.get(key).map(Versions::context);
         for (slot, claimed) in context.iter() {
             let known = held.map_or(0, |clock| clock.get(slot));
@@ -339,9 +436,9 @@ impl EventualStore {
         Ok(())
     }
 
-    fn check_room(
+    /// Checks that the new value and the siblings that it does not replace are within the limits.
+    fn check_siblings(
         &self,
-        key: &[u8],
         value: &[u8],
         versions: &Versions,
         context: &CausalContext,
@@ -357,16 +454,16 @@ impl EventualStore {
         if bytes.fold(value.len(), usize::saturating_add) > bytes_max {
             return Err(Refusal::SiblingsTooLong { bytes_max });
         }
-        self.check_keys(key)
+        Ok(())
     }
 
-    /// A node's first write of a key counts towards its `keys_max`.
-    fn check_keys(&self, key: &[u8]) -> Result<(), Refusal> {
+    /// Checks that the key has room. A node's first write of a key counts towards its `keys_max`.
+    fn check_key_count(&self, key: &[u8]) -> Result<(), Refusal> {
         let keys_max = self.config.keys_max;
-        let is_first = !self.table.is_written(key);
-        let is_full =
+        let exceeds_quota = !self.table.is_written(key) && self.keys_written() >= keys_max;
+        let exceeds_table =
             self.table.get(key).is_none() && self.table.len() >= self.config.all_keys_max();
-        if is_full || is_first && self.keys_written() >= keys_max {
+        if exceeds_quota || exceeds_table {
             return Err(Refusal::TooManyKeys { keys_max });
         }
         Ok(())
@@ -375,22 +472,13 @@ impl EventualStore {
     /// Records that the response just emitted may have to wait.
     pub(super) fn await_disk(&mut self, id: RequestId) {
         if self.newest > self.durable {
-            self.waiting.push_back((self.newest, id));
-            self.waiting_ids.insert(id);
-        }
-    }
-
-    fn on_durable(&mut self, token: Token) {
-        self.durable = self.durable.max(token);
-        while let Some(&(gate, id)) = self.waiting.front()
-            && gate <= self.durable
-        {
-            self.waiting.pop_front();
-            self.waiting_ids.remove(&id);
+            self.responses.push(id, self.newest);
         }
     }
 }
 
+/// The rejection of a write whose clock operation failed. After [`EventualStore::check`], only an
+/// exhausted counter is expected here.
 const fn refusal(error: ClockError) -> Refusal {
     match error {
         ClockError::UnknownSlot { slots, .. } | ClockError::TooManySlots { slots, .. } => {
@@ -398,14 +486,6 @@ const fn refusal(error: ClockError) -> Refusal {
         }
         ClockError::EpochMismatch { other: epoch, .. } => Refusal::ContextOfAnotherEpoch { epoch },
         _ => Refusal::CounterExhausted,
-    }
-}
-
-impl EventualStore {
-    /// Stores new versions of a key in the table.
-    pub(super) fn set_versions(&mut self, item: &KeyVersions, has_own_dot: bool) {
-        let (key, versions) = (item.key.clone(), item.versions.clone());
-        self.table.set(key, versions, has_own_dot);
     }
 }
 
@@ -417,28 +497,25 @@ impl Recover for EventualStore {
         // Recovered records are already durable, and are not acknowledged again.
         let tokens = records.iter().map(|stored| stored.token);
         let newest = tokens.max().unwrap_or(Token::NONE);
-        let durable = record::fold(config, records)?;
+        let recovered = record::replay(config, records)?;
 
         Ok(Self {
             config: config.clone(),
-            table: durable.table,
+            table: recovered.table,
             exchange_at: None,
             partner: Partner::default(),
             in_flight: InFlight::new(config),
-            purges: durable.purges,
-            purge: Purge::default(),
-            dropped: Dropped::default(),
-            is_disk_lost: durable.is_disk_lost,
-            is_upgraded: durable.is_upgraded,
-            log: durable.log,
-            pages: None,
+            purges: recovered.purges,
+            latest_purge: Purge::default(),
+            dropped_tombstones: None,
+            is_disk_lost: recovered.is_disk_lost,
+            is_upgraded: recovered.is_upgraded,
+            log: recovered.log,
+            paged_checkpoint: None,
             newest,
             durable: newest,
-            waiting: VecDeque::new(),
-            waiting_ids: BTreeSet::new(),
-            messages_refused: 0,
-            messages_shed: 0,
-            messages_outdated: 0,
+            responses: PendingResponses::default(),
+            discarded: Discarded::default(),
         })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Keys are grouped into blocks of at most [`BLOCK_MAX`], and blocks recursively into larger
 //! blocks, as in a B-tree. Each level maps the first key of a block to its sum. Any prefix of the
-//! keys therefore consists of at most `BLOCK_MAX` parts from each level.
+//! keys therefore consists of at most `BLOCK_MAX` entries from each level.
 //!
 //! # Invariants
 //!
@@ -21,19 +21,20 @@ use core::ops::Bound;
 
 use transport::Bytes;
 
+/// The maximum number of children of a block: keys at the lowest level, and blocks above it.
 const BLOCK_MAX: usize = 64;
 
 /// The key count and fingerprint sum of a range.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Sum {
     pub(super) keys: usize,
+    /// The wrapping sum of the keys' fingerprints.
     pub(super) fingerprint: u64,
 }
 
 impl Sum {
     pub(super) const fn of_key(fingerprint: u64) -> Self {
-        let keys = 1;
-        Self { keys, fingerprint }
+        Self { keys: 1, fingerprint }
     }
 
     pub(super) const fn plus(self, other: Self) -> Self {
@@ -53,15 +54,17 @@ impl Sum {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Block {
+    /// The sum of all keys under the block.
     sum: Sum,
     /// The number of its children in the level below.
-    parts: usize,
+    children: usize,
 }
 
 /// The index levels above the keys, lowest first. They are derived data, so `Eq` and `Hash` ignore
 /// them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sums {
+    /// Each level maps the first key of a block to that block. Empty until the first insertion.
     levels: Vec<BTreeMap<Bytes, Block>>,
     /// The keys removed since the levels were built.
     removed: usize,
@@ -81,19 +84,20 @@ impl Hash for Sums {
 
 /// A level of keys or blocks, from which sums are read.
 pub(super) trait Level {
-    /// The parts from `from` on, in order.
-    fn parts(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)>;
+    /// The entries from `from` on, in order, each as its first key and its sum.
+    fn sums_from(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)>;
 }
 
 impl Level for BTreeMap<Bytes, Block> {
-    fn parts(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
+    fn sums_from(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
         let blocks = self.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
         blocks.map(|(first, block)| (first, block.sum))
     }
 }
 
 impl Sums {
-    /// Updates the sums after a key was inserted into `keys`, or its fingerprint changed.
+    /// Updates the sums after a key was inserted into `keys`, or its fingerprint changed from
+    /// `before` to `after`. `before` is `None` for a new key.
     pub(super) fn change(
         &mut self,
         keys: &impl Level,
@@ -101,14 +105,15 @@ impl Sums {
         before: Option<u64>,
         after: u64,
     ) {
+        // The arithmetic wraps, so this difference can be added to a sum.
         let removed = before.map_or(Sum::default(), Sum::of_key);
         let change = Sum::of_key(after).minus(removed);
         if self.levels.is_empty() {
-            self.levels.push(BTreeMap::from([Default::default()]));
+            self.levels.push(BTreeMap::from([(Bytes::default(), Block::default())]));
         }
 
         // Update the enclosing block at each level. A split adds a child to the level above.
-        let mut has_new_part = before.is_none();
+        let mut has_new_child = before.is_none();
         for height in 0..self.levels.len() {
             let (below, level) = self.levels.split_at_mut(height);
             let level = &mut level[0];
@@ -119,9 +124,9 @@ impl Sums {
             };
 
             block.sum = block.sum.plus(change);
-            block.parts += usize::from(has_new_part);
-            has_new_part = block.parts > BLOCK_MAX;
-            if has_new_part {
+            block.children += usize::from(has_new_child);
+            has_new_child = block.children > BLOCK_MAX;
+            if has_new_child {
                 let first = first.clone();
                 match below.last() {
                     Some(below) => split(level, &first, below),
@@ -143,18 +148,21 @@ impl Sums {
             let up_to = (Bound::Unbounded, Bound::Included(key));
             if let Some((_, block)) = level.range_mut::<[u8], _>(up_to).next_back() {
                 block.sum = block.sum.minus(Sum::of_key(before));
-                block.parts -= usize::from(height == 0);
+                // Emptied blocks are kept, so only the lowest level loses a child.
+                block.children -= usize::from(height == 0);
             }
         }
 
+        // Rebuild the levels before emptied blocks can dominate them.
         self.removed += 1;
         let top = self.levels.last().into_iter().flat_map(BTreeMap::values);
-        let left: usize = top.map(|block| block.sum.keys).sum();
-        if self.removed > left + BLOCK_MAX {
+        let remaining: usize = top.map(|block| block.sum.keys).sum();
+        if self.removed > remaining + BLOCK_MAX {
             self.build(keys);
         }
     }
 
+    /// Builds all levels anew, bottom up.
     fn build(&mut self, keys: &impl Level) {
         *self = Self::default();
         let mut level = blocks(keys);
@@ -167,11 +175,16 @@ impl Sums {
 
     /// Adds a level when the top one has too many blocks.
     fn grow(&mut self) {
-        let Some(top) = self.levels.last().filter(|top| top.len() > BLOCK_MAX) else {
+        let Some(top) = self.levels.last() else {
             return;
         };
+        if top.len() <= BLOCK_MAX {
+            return;
+        }
+
+        // Put one block above the whole level, and split it.
         let sum = |sum: Sum, block: &Block| sum.plus(block.sum);
-        let block = Block { sum: top.values().fold(Sum::default(), sum), parts: top.len() };
+        let block = Block { sum: top.values().fold(Sum::default(), sum), children: top.len() };
         let mut level = BTreeMap::from([(Bytes::default(), block)]);
         split(&mut level, &Bytes::default(), top);
         self.levels.push(level);
@@ -179,57 +192,63 @@ impl Sums {
 
     /// The sum of all keys below `end`. O(log keys).
     pub(super) fn below(&self, keys: &impl Level, end: &[u8]) -> Sum {
-        let (mut sum, mut from) = (Sum::default(), &[][..]);
+        let mut sum = Sum::default();
+        let mut from: &[u8] = &[];
+
+        // At each level, the last block that begins at or before `end` contains it. Add the blocks
+        // before that one, and descend into it.
         for level in self.levels.iter().rev() {
-            let mut last = Sum::default();
-            let parts = level.parts(from);
-            for (first, part) in parts.take_while(|(first, _)| &***first <= end) {
-                sum = sum.plus(last);
-                (from, last) = (first, part);
+            let mut previous = Sum::default();
+            for (first, block) in level.sums_from(from).take_while(|(first, _)| first[..] <= *end) {
+                sum = sum.plus(previous);
+                previous = block;
+                from = first;
             }
         }
 
-        let parts = keys.parts(from).take_while(|(key, _)| &***key < end);
-        parts.fold(sum, |sum, (_, part)| sum.plus(part))
+        let keys_below = keys.sums_from(from).take_while(|(key, _)| key[..] < *end);
+        keys_below.fold(sum, |sum, (_, key_sum)| sum.plus(key_sum))
     }
 
     /// The key at `index`, and the sum of the keys before it. O(log keys).
     pub(super) fn nth<'a>(&self, keys: &'a impl Level, index: usize) -> Option<(&'a Bytes, Sum)> {
-        let (mut sum, mut from) = (Sum::default(), &[][..]);
+        let mut sum = Sum::default();
+        let mut from: &[u8] = &[];
         for level in self.levels.iter().rev() {
-            from = seek(level.parts(from), index, &mut sum)?;
+            from = seek(level.sums_from(from), index, &mut sum)?;
         }
-        let key = seek(keys.parts(from), index, &mut sum)?;
+        let key = seek(keys.sums_from(from), index, &mut sum)?;
         Some((key, sum))
     }
 }
 
-/// Finds the part that contains the key at `index`, and returns its first key. Adds the skipped
-/// parts to `sum`.
+/// Finds the child that contains the key at `index`, and returns its first key. Adds the skipped
+/// children to `sum`.
 fn seek<'a>(
-    mut parts: impl Iterator<Item = (&'a Bytes, Sum)>,
+    children: impl Iterator<Item = (&'a Bytes, Sum)>,
     index: usize,
     sum: &mut Sum,
 ) -> Option<&'a Bytes> {
-    let found = parts.find(|(_, part)| {
-        let is_here = sum.keys.saturating_add(part.keys) > index;
-        if !is_here {
-            *sum = sum.plus(*part);
+    for (first, child) in children {
+        if sum.keys.saturating_add(child.keys) > index {
+            return Some(first);
         }
-        is_here
-    });
-    found.map(|(first, _)| first)
+        *sum = sum.plus(child);
+    }
+    None
 }
 
-/// Groups all parts of the level below into half-full blocks.
+/// Groups all entries of the level below into half-full blocks.
 fn blocks(below: &impl Level) -> BTreeMap<Bytes, Block> {
-    let (mut level, mut first, mut block) = (BTreeMap::new(), Bytes::default(), Block::default());
-    for (key, sum) in below.parts(&[]) {
-        if block.parts == BLOCK_MAX / 2 {
+    let mut level = BTreeMap::new();
+    let mut first = Bytes::default();
+    let mut block = Block::default();
+    for (key, sum) in below.sums_from(&[]) {
+        if block.children == BLOCK_MAX / 2 {
             level.insert(mem::replace(&mut first, key.clone()), mem::take(&mut block));
         }
         block.sum = block.sum.plus(sum);
-        block.parts += 1;
+        block.children += 1;
     }
     level.insert(first, block);
     level
@@ -241,19 +260,19 @@ fn split(level: &mut BTreeMap<Bytes, Block>, first: &Bytes, below: &impl Level) 
         return;
     };
 
-    let half = block.parts / 2;
+    let half = block.children / 2;
     let mut sum = Sum::default();
-    let mut parts = below.parts(first);
-    for (_, part) in parts.by_ref().take(half) {
-        sum = sum.plus(part);
+    let mut children = below.sums_from(first);
+    for (_, child) in children.by_ref().take(half) {
+        sum = sum.plus(child);
     }
-    let Some((middle, _)) = parts.next() else {
+    let Some((middle, _)) = children.next() else {
         debug_assert!(false, "a block counts the entries below it");
         return;
     };
 
-    let upper = Block { sum: block.sum.minus(sum), parts: block.parts - half };
-    (block.sum, block.parts) = (sum, half);
+    let upper = Block { sum: block.sum.minus(sum), children: block.children - half };
+    *block = Block { sum, children: half };
     level.insert(middle.clone(), upper);
 }
 
@@ -263,7 +282,7 @@ mod tests {
     use transport::environment::{Choose, Seeded};
 
     impl Level for BTreeMap<Bytes, u64> {
-        fn parts(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
+        fn sums_from(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
             let keys = self.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
             keys.map(|(key, &fingerprint)| (key, Sum::of_key(fingerprint)))
         }
@@ -297,7 +316,7 @@ mod tests {
 
             assert!(sums.levels.len() > 1 || keys.len() <= 300);
             for level in &sums.levels {
-                assert!(level.values().all(|block| block.parts <= BLOCK_MAX));
+                assert!(level.values().all(|block| block.children <= BLOCK_MAX));
             }
             assert!(sums.levels.last().is_some_and(|top| top.len() <= BLOCK_MAX));
             let blocks: usize = sums.levels.iter().map(BTreeMap::len).sum();

@@ -9,27 +9,42 @@ use core::ops::Bound;
 
 use transport::Bytes;
 
-use super::forms::Values;
+use super::formats::ValueKind;
 use super::log::entry_bytes;
 use super::sums::{Level, Sum, Sums};
 use super::{Content, KeyVersions, Part, Span, Versions, fingerprint};
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Table {
+    /// The keys. Only [`set`](Self::set) and [`remove`](Self::remove) change them, and they keep
+    /// the derived fields below up to date.
     entries: BTreeMap<Bytes, Entry>,
-    /// The fingerprint of the whole table.
+    /// The wrapping sum of all fingerprints.
     total: u64,
+    /// The index for the sums of ranges.
     sums: Sums,
+    /// The sum of the [`entry_bytes`] of all keys.
     estimated_bytes: usize,
     /// The number of keys for which this node has assigned a dot.
     written: usize,
-    /// The deleted keys.
+    /// The keys that a purge may drop.
     deleted: BTreeSet<Bytes>,
-    values: Values,
+    /// Determines which keys count as deleted.
+    values: ValueKind,
+}
+
+/// The cause of a key's new versions, which decides whether the key counts towards this node's
+/// `keys_max`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Origin {
+    /// This node has assigned a dot. The key counts until it is purged.
+    OwnDot,
+    /// A merge, or a delete without a dot.
+    Other,
 }
 
 impl Level for BTreeMap<Bytes, Entry> {
-    fn parts(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
+    fn sums_from(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {
         let entries = self.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
         entries.map(|(key, entry)| (key, Sum::of_key(entry.fingerprint)))
     }
@@ -41,11 +56,12 @@ struct Entry {
     /// Whether this node has assigned a dot (a write ID) for the key. This cannot be derived from
     /// the clock, because a client's context can add dots to it.
     is_written: bool,
+    /// The fingerprint of the key and `versions`.
     fingerprint: u64,
 }
 
 impl Table {
-    pub(super) fn new(values: Values) -> Self {
+    pub(super) fn new(values: ValueKind) -> Self {
         Self { values, ..Self::default() }
     }
 
@@ -63,9 +79,8 @@ impl Table {
         self.written
     }
 
-    /// Sets the versions of a key. `has_own_dot` states whether they have a new dot of this node.
-    /// O(log keys + bytes).
-    pub(super) fn set(&mut self, key: Bytes, versions: Versions, has_own_dot: bool) {
+    /// Sets the versions of a key. O(log keys + bytes).
+    pub(super) fn set(&mut self, key: Bytes, versions: Versions, origin: Origin) {
         let fingerprint = fingerprint::of(&key, &versions);
         if self.values.is_deleted(&versions) {
             self.deleted.insert(key.clone());
@@ -78,9 +93,12 @@ impl Table {
         self.estimated_bytes -= known.as_ref().map_or(0, |old| entry_bytes(&key, &old.versions));
 
         let was_written = known.as_ref().is_some_and(|entry| entry.is_written);
+        let has_own_dot = origin == Origin::OwnDot;
         let is_written = was_written || has_own_dot;
+        self.written += usize::from(is_written && !was_written);
+
         let entry = Entry { versions, is_written, fingerprint };
-        let before = match known {
+        let old_fingerprint = match known {
             Some(known) => Some(core::mem::replace(known, entry).fingerprint),
             None => {
                 self.entries.insert(key.clone(), entry);
@@ -88,10 +106,11 @@ impl Table {
             }
         };
 
-        let removed = before.unwrap_or(0);
-        self.total = self.total.wrapping_sub(removed).wrapping_add(fingerprint);
-        self.sums.change(&self.entries, &key, before, fingerprint);
-        self.written += usize::from(is_written && !was_written);
+        if let Some(old_fingerprint) = old_fingerprint {
+            self.total = self.total.wrapping_sub(old_fingerprint);
+        }
+        self.total = self.total.wrapping_add(fingerprint);
+        self.sums.change(&self.entries, &key, old_fingerprint, fingerprint);
     }
 
     /// Removes a key and all its metadata. Amortized O(log keys).
@@ -109,10 +128,9 @@ impl Table {
     /// The deleted keys after `last`, in order.
     pub(super) fn deleted(&self, last: Option<&Bytes>) -> impl Iterator<Item = KeyVersions> {
         let keys = self.deleted.range::<Bytes, _>((after(last), Bound::Unbounded));
-        keys.filter_map(|key| {
-            let versions = self.get(key)?.clone();
-            let key = key.clone();
-            Some(KeyVersions { key, versions })
+        keys.map(|key| KeyVersions {
+            key: key.clone(),
+            versions: self.entries[key].versions.clone(),
         })
     }
 
@@ -137,26 +155,19 @@ impl Table {
     pub(super) fn after(&self, last: Option<&Bytes>) -> impl Iterator<Item = (KeyVersions, bool)> {
         let entries = self.entries.range::<Bytes, _>((after(last), Bound::Unbounded));
         entries.map(|(key, entry)| {
-            let (key, versions) = (key.clone(), entry.versions.clone());
-            (KeyVersions { key, versions }, entry.is_written)
+            let item = KeyVersions { key: key.clone(), versions: entry.versions.clone() };
+            (item, entry.is_written)
         })
     }
 
     /// The keys of a range with their fingerprints, in order.
     pub(super) fn span(&self, span: &Span) -> impl Iterator<Item = (&Bytes, u64)> {
-        let to = match &span.to {
-            Some(to) => Bound::Excluded(&**to),
-            None => Bound::Unbounded,
-        };
+        let from = Bound::Included(&*span.from);
+        let to = span.to.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
 
-        // The map would panic on an empty range.
-        let is_empty = span.is_empty();
-        let from = if is_empty { Bound::Unbounded } else { Bound::Included(&*span.from) };
-        let to = if is_empty { Bound::Unbounded } else { to };
-        self.entries
-            .range::<[u8], _>((from, to))
-            .filter(move |_| !is_empty)
-            .map(|(key, entry)| (key, entry.fingerprint))
+        // The map would panic on a range that ends before it begins.
+        let entries = (!span.is_empty()).then(|| self.entries.range::<[u8], _>((from, to)));
+        entries.into_iter().flatten().map(|(key, entry)| (key, entry.fingerprint))
     }
 
     /// The number of keys of a range, and their fingerprint. O(log keys).
@@ -191,6 +202,7 @@ impl Table {
     }
 }
 
+/// The lower bound of the keys after `last`, or of all keys.
 const fn after(last: Option<&Bytes>) -> Bound<&Bytes> {
     match last {
         Some(last) => Bound::Excluded(last),
@@ -208,7 +220,7 @@ mod tests {
         let mut versions = Versions::new(1).unwrap();
         versions.put(0, &clocks::VectorClock::default(), "b".into()).unwrap();
         versions.delete(&versions.context().clone()).unwrap();
-        table.set(key.clone(), versions, true);
+        table.set(key.clone(), versions, Origin::OwnDot);
         assert_eq!((table.deleted_len(), table.written_len()), (1, 1));
 
         table.remove(&key);
@@ -224,7 +236,7 @@ mod tests {
             versions
                 .put(0, &clocks::VectorClock::default(), Bytes::from([number].as_slice()))
                 .unwrap();
-            table.set(key, versions, number % 3 == 0);
+            table.set(key, versions, if number % 3 == 0 { Origin::OwnDot } else { Origin::Other });
 
             let almost_all = Span { from: Bytes::default(), to: Some([255].as_slice().into()) };
             let sum = table.sum(&almost_all);

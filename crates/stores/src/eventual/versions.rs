@@ -86,7 +86,9 @@ pub struct Sibling {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Versions {
+    /// Every write that was seen, whether it is still a sibling or not.
     clock: VectorClock,
+    /// Sorted by dot, distinct, and covered by `clock`.
     siblings: Vec<Sibling>,
 }
 
@@ -121,7 +123,7 @@ impl Versions {
     /// Whether neither a write nor a delete was seen.
     #[must_use]
     pub fn is_unwritten(&self) -> bool {
-        self.siblings.is_empty() && self.clock.as_slice().iter().all(|&counter| counter == 0)
+        self.siblings.is_empty() && is_zero(&self.clock)
     }
 
     /// Whether the key is deleted: a clock without siblings.
@@ -185,6 +187,7 @@ impl Versions {
     /// [`ClockError::UnknownSlot`] if `context` uses a slot that is out of range. On error, the
     /// state is unchanged.
     pub fn delete(&mut self, context: &VectorClock) -> Result<bool, ClockError> {
+        // The clock remembers covered writes that have not arrived, so that they are discarded.
         let has_advanced = self.clock.merge(context)?;
         Ok(self.drop_covered(context) || has_advanced)
     }
@@ -193,7 +196,9 @@ impl Versions {
     /// up to `floor` are known to be deleted.
     pub(super) fn begin_above(&mut self, slot: usize, floor: u64) -> Result<(), ClockError> {
         let mut counters = self.clock.as_slice().to_vec();
-        if let Some(counter) = counters.get_mut(slot).filter(|counter| **counter < floor) {
+        if let Some(counter) = counters.get_mut(slot)
+            && *counter < floor
+        {
             *counter = floor;
             self.clock = VectorClock::from_counters(&counters)?;
         }
@@ -207,6 +212,7 @@ impl Versions {
         slot: usize,
         context: &VectorClock,
     ) -> Result<Dot<usize>, ClockError> {
+        // Work on a copy, so that an error leaves the state unchanged.
         let mut clock = self.clock.clone();
         clock.merge(context)?;
         let dot = clock.tick(slot)?;
@@ -229,6 +235,7 @@ impl Versions {
     /// [`ClockError::UnknownSlot`] if `other` uses a slot that is out of range. On error, the state
     /// is unchanged.
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
+        // The merged clock covers all their siblings, so it cannot show which of them are new.
         let seen_before = self.clock.clone();
         let mut has_changed = self.clock.merge(&other.clock)?;
 
@@ -241,6 +248,7 @@ impl Versions {
         // Adopt their siblings that we had not seen.
         for theirs in &other.siblings {
             match self.position(theirs.dot) {
+                // If a dot was reused, the greater value wins, so that replicas still converge.
                 Ok(index) => {
                     if let Some(ours) = self.siblings.get_mut(index)
                         && ours.value < theirs.value
@@ -253,6 +261,7 @@ impl Versions {
                     self.siblings.insert(index, theirs.clone());
                     has_changed = true;
                 }
+                // We have seen and removed it, so adopting it would resurrect a value.
                 Err(_) => {}
             }
         }
@@ -268,26 +277,28 @@ impl Versions {
     /// Whether this state is well-formed: the right width, counters within range, and siblings
     /// sorted, distinct and covered.
     pub(super) fn is_well_formed(&self, slots: usize) -> bool {
-        let in_order = self.siblings.windows(2).all(|pair| matches!(pair, [a, b] if a.dot < b.dot));
+        let in_order = self.siblings.is_sorted_by(|first, second| first.dot < second.dot);
         let covered = self.siblings.iter().all(|sibling| self.has_seen(sibling.dot));
         let in_range = self.clock.iter().all(|(_, counter)| counter <= COUNTER_MAX);
         in_order && covered && in_range && self.clock.slots() == slots && self.clock.epoch() == 0
     }
 
+    /// Removes the siblings that `context` covers, and returns whether there were any.
     fn drop_covered(&mut self, context: &VectorClock) -> bool {
         let count = self.siblings.len();
         self.siblings.retain(|sibling| !context.contains(sibling.dot));
         self.siblings.len() != count
     }
 
+    /// The index of the sibling with this dot, or the index at which it would be inserted.
     fn position(&self, dot: Dot<usize>) -> Result<usize, usize> {
         self.siblings.binary_search_by_key(&dot, |sibling| sibling.dot)
     }
 }
 
-/// Whether the clock has no event at or beyond `slots`.
-pub(super) fn fits(clock: &VectorClock, slots: usize) -> bool {
-    clock.iter().skip(slots).all(|(_, counter)| counter == 0)
+/// Whether the clock covers no write.
+pub(super) fn is_zero(clock: &VectorClock) -> bool {
+    clock.as_slice().iter().all(|&counter| counter == 0)
 }
 
 /// The versions of a key together with the key, as in records and messages.

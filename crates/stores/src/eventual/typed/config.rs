@@ -5,7 +5,7 @@ use core::time::Duration;
 use transport::NodeId;
 
 use super::stability::QueryTiming;
-use crate::eventual::forms::Values;
+use crate::eventual::formats::ValueKind;
 use crate::eventual::{self, ConfigError};
 
 /// How many times a waiting request queries the peers within `wait_max`.
@@ -108,7 +108,7 @@ impl Config {
 
 impl From<eventual::Config> for Config {
     fn from(mut store: eventual::Config) -> Self {
-        store.values = Values::Crdts;
+        store.values = ValueKind::Crdts;
         Self {
             store,
             wait_max: Duration::from_secs(2),

@@ -7,7 +7,7 @@ use clocks::Dot;
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId};
 
-use crate::eventual::{self, KeyVersions, forms};
+use crate::eventual::{self, KeyVersions, formats};
 
 /// A message between two replicas of a [`CrdtStore`](super::CrdtStore).
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -59,7 +59,7 @@ impl Message {
         match self {
             Self::Store(message) => {
                 let mut values = versions(message).iter().flat_map(|item| item.versions.values());
-                values.any(|value| forms::needs_upgrade(value))
+                values.any(|value| formats::needs_upgrade(value))
             }
             Self::Fetch { .. } | Self::Purged { .. } => false,
             Self::Confirm { .. } | Self::Confirmed { .. } | Self::Stable { .. } => true,

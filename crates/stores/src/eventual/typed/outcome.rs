@@ -201,7 +201,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn next_write(&self, key: &[u8]) -> NextWrite {
         let config = &self.store.config;
         let previous = self.store.versions(key).map_or(0, |it| it.context().get(config.slot()));
-        let number = previous.max(self.store.first_above(key)).saturating_add(1);
+        let number = previous.max(self.store.counter_floor(key)).saturating_add(1);
         NextWrite { node: config.id(), number, previous }
     }
 

@@ -238,7 +238,7 @@ impl EventualStore {
     /// Whether this node accepted the write and has purged it since.
     pub(super) fn has_purged(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
         dot.actor == self.config.id()
-            && dot.number() <= self.first_above(key)
+            && dot.number() <= self.counter_floor(key)
             && !self.has_seen(key, dot)
     }
 }

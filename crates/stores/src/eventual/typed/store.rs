@@ -46,7 +46,7 @@ use crate::eventual::in_flight::Item;
 use crate::eventual::probe::Probe;
 use crate::eventual::repair::Transfer;
 use crate::eventual::store::Deletes;
-use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, forms};
+use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, formats};
 
 /// One replica of an eventually consistent store whose values are CRDTs of type `T`. The
 /// [module](super) has the guarantees and an example.
@@ -93,7 +93,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
     /// Whether the key has a value.
     pub(super) fn is_present(&self, key: &[u8]) -> bool {
-        self.store.versions(key).is_some_and(|versions| !forms::is_deleted(versions))
+        self.store.versions(key).is_some_and(|versions| !formats::is_deleted(versions))
     }
 }
 
@@ -296,7 +296,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn on_message(&mut self, from: NodeId, message: Message, cx: &mut Context<'_, Self>) {
         if !self.store.config.is_peer(from) {
-            self.store.messages_refused = self.store.messages_refused.saturating_add(1);
+            self.store.discarded.count_rejected();
             return;
         }
         if let Some(statement) = Statement::of(&message) {
@@ -343,8 +343,11 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
         // A request must not wait for a purged tombstone that a peer still offers.
         for item in super::message::versions(&message) {
-            if self.store.dropped.contains(item) && !self.waiting.missing(&item.key).is_empty() {
-                self.store.dropped.remove(&item.key);
+            if let Some(dropped) = &mut self.store.dropped_tombstones
+                && dropped.contains(item)
+                && !self.waiting.missing(&item.key).is_empty()
+            {
+                dropped.remove(&item.key);
             }
         }
         self.nested(cx, |store, cx| store.step(Input::Message { from, message }, cx));

@@ -33,7 +33,7 @@ use transport::{Bytes, NodeId};
 
 use super::{Refusal, Session};
 use crate::crdt::{ActorId, Crdt, Merge, ReadContext, Writer, covers};
-use crate::eventual::forms::{BASIC_PREFIX, DELETED_PREFIX, EXTENDED_PREFIX};
+use crate::eventual::formats::{BASIC_PREFIX, DELETED_PREFIX, EXTENDED_PREFIX};
 use crate::eventual::{self, Versions};
 
 #[derive(Default)]

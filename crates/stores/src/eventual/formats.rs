@@ -27,13 +27,15 @@ pub(super) fn is_deleted(versions: &Versions) -> bool {
 
 /// The kind of values that a store holds.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) enum Values {
+pub(super) enum ValueKind {
+    /// Bytes that the store does not interpret.
     #[default]
     Opaque,
+    /// Values of the CRDT store, each of which begins with one of the prefixes.
     Crdts,
 }
 
-impl Values {
+impl ValueKind {
     /// Whether a purge may drop these versions.
     pub(super) fn is_deleted(self, versions: &Versions) -> bool {
         match self {
