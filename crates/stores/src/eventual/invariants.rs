@@ -16,15 +16,17 @@
 //! converged([&store]).unwrap();
 //! ```
 
-use alloc::collections::{BTreeMap, BTreeSet};
+mod history;
+
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use clocks::{Dot, VectorClock};
 use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId};
 
-use super::versions::is_zero;
-use super::{Event, EventualStore, Reply, Request, Versions};
+use self::history::KeyHistory;
+use super::{Event, EventualStore, Request, Versions};
 
 #[doc(hidden)]
 pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
@@ -153,15 +155,10 @@ pub fn converged<'a>(
     };
 
     for second in replicas {
-        let is_kept = |other: &'a EventualStore| {
-            move |(key, versions): &(&Bytes, &Versions)| {
-                let is_purged = versions.is_tombstone() && other.versions(key).is_none();
-                !(is_purged && other.purges().dropped > 0)
-            }
-        };
-        let mut ours = first.iter().filter(is_kept(second));
-        let mut theirs = second.iter().filter(is_kept(first));
+        let mut ours = first.iter().filter(|(key, versions)| !has_purged(second, key, versions));
+        let mut theirs = second.iter().filter(|(key, versions)| !has_purged(first, key, versions));
 
+        // Both tables are sorted, so the smaller key of the first unequal pair differs.
         loop {
             let key = match (ours.next(), theirs.next()) {
                 (None, None) => break,
@@ -177,6 +174,11 @@ pub fn converged<'a>(
         }
     }
     Ok(())
+}
+
+/// Whether `replica` may lack these versions of another replica because it has purged them.
+fn has_purged(replica: &EventualStore, key: &[u8], versions: &Versions) -> bool {
+    versions.is_tombstone() && replica.versions(key).is_none() && replica.purges().dropped > 0
 }
 
 /// Checks the invariants over a whole execution. It records client requests and responses, every
@@ -203,8 +205,11 @@ pub fn converged<'a>(
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {
+    /// Every key that a request or a replica has shown.
     keys: BTreeMap<Bytes, KeyHistory>,
+    /// The replicas that have been observed since their last crash.
     seen: SortedMap<NodeId, ObservedReplica>,
+    /// The number of purged tombstones, counted once at each replica.
     keys_dropped: u64,
 }
 
@@ -213,83 +218,6 @@ pub struct InvariantChecker {
 struct ObservedReplica {
     slot: usize,
     keys: BTreeMap<Bytes, Versions>,
-}
-
-/// The history of one key.
-#[derive(Clone, Debug, Default)]
-struct KeyHistory {
-    /// Every write that was ever visible.
-    writes: BTreeMap<Dot<usize>, Write>,
-    /// The contexts of all puts and deletes that were requested and not rejected, whether executed
-    /// or not, each with the number of requests.
-    requested: Vec<(VectorClock, u64)>,
-    /// The causal context of each acknowledged write, which covers the versions that it replaced.
-    replaced: BTreeMap<Dot<usize>, VectorClock>,
-    /// The writes that were acknowledged or shown to a client.
-    shown: BTreeSet<Dot<usize>>,
-    /// The contexts of the deletes that were acknowledged.
-    deleted: Vec<VectorClock>,
-    /// The merged version vectors that the key had when replicas purged it. No write that they
-    /// cover may reappear.
-    purged: Option<VectorClock>,
-}
-
-#[derive(Clone, Debug)]
-struct Write {
-    value: Bytes,
-    /// Whether a recorded request may have replaced the write, so that it is allowed to disappear.
-    may_be_replaced: bool,
-}
-
-impl KeyHistory {
-    /// The first write that this state has seen and dropped although no request replaced it.
-    fn dropped(&mut self, current: &Versions) -> Option<Dot<usize>> {
-        for (&dot, write) in &mut self.writes {
-            if write.may_be_replaced || !current.has_seen(dot) || current.sibling(dot).is_some() {
-                continue;
-            }
-            if !self.requested.iter().any(|(context, _)| context.contains(dot)) {
-                return Some(dot);
-            }
-            write.may_be_replaced = true;
-        }
-        None
-    }
-
-    /// Whether a replica dropped the key after it had seen all these writes.
-    fn is_purged(&self, context: &VectorClock) -> bool {
-        self.purged.as_ref().is_some_and(|purged| context <= purged)
-    }
-
-    fn purge(&mut self, last: &Versions) {
-        match &mut self.purged {
-            // The merge cannot fail, because every clock has one slot per member.
-            Some(purged) => drop(purged.merge(last.context())),
-            None => self.purged = Some(last.context().clone()),
-        }
-    }
-
-    fn requested(&mut self, context: &VectorClock) {
-        match self.requested.iter_mut().find(|(other, _)| other == context) {
-            Some((_, count)) => *count = count.saturating_add(1),
-            None => self.requested.push((context.clone(), 1)),
-        }
-    }
-
-    /// Records that a request was rejected. It was not executed, so it cannot account for a missing
-    /// write.
-    fn rejected(&mut self, context: &VectorClock) {
-        if let Some(index) = self.requested.iter().position(|(other, _)| other == context) {
-            if let Some((_, count)) = self.requested.get_mut(index) {
-                *count = count.saturating_sub(1);
-                if *count > 0 {
-                    return;
-                }
-            }
-            self.requested.swap_remove(index);
-            self.writes.values_mut().for_each(|write| write.may_be_replaced = false);
-        }
-    }
 }
 
 impl InvariantChecker {
@@ -308,7 +236,7 @@ impl InvariantChecker {
     /// The writes of a key that have been purged, and that a replica may therefore have forgotten.
     #[must_use]
     pub fn purged(&self, key: &[u8]) -> Option<&VectorClock> {
-        self.keys.get(key)?.purged.as_ref()
+        self.keys.get(key)?.purged()
     }
 
     /// Records that a client sends this request to a node. Call it before the node processes the
@@ -316,33 +244,18 @@ impl InvariantChecker {
     pub fn on_request(&mut self, request: &Request) {
         if let Some(context) = clock_of(request) {
             let history = self.keys.entry(request.key().clone()).or_default();
-            history.requested(context);
+            history.on_request(context);
         }
     }
 
     /// Records the result of `request`. Call it when the event is released.
     pub fn on_response(&mut self, request: &Request, event: &Event) {
         let history = self.keys.entry(request.key().clone()).or_default();
-        let reply = match (event, clock_of(request)) {
-            (Event::Done { reply, .. }, _) => reply,
-            (Event::Refused { .. }, Some(context)) => return history.rejected(context),
+        match (event, clock_of(request)) {
+            (Event::Done { reply, .. }, context) => history.on_reply(reply, context),
+            (Event::Refused { .. }, Some(context)) => history.on_rejection(context),
             (Event::Refused { .. }, None)
-            | (Event::LimitsDiffer { .. } | Event::DiskLost { .. }, _) => return,
-        };
-
-        let siblings = reply.versions().siblings().iter();
-        history.shown.extend(siblings.map(|sibling| sibling.dot));
-
-        match (reply, clock_of(request)) {
-            (Reply::Written { dot, .. }, Some(context)) => {
-                history.replaced.insert(*dot, context.clone());
-            }
-            (Reply::Deleted { .. }, Some(context))
-                if !is_zero(context) && !history.deleted.contains(context) =>
-            {
-                history.deleted.push(context.clone());
-            }
-            _ => {}
+            | (Event::LimitsDiffer { .. } | Event::DiskLost { .. }, _) => {}
         }
     }
 
@@ -370,13 +283,12 @@ impl InvariantChecker {
         let removed: Vec<Bytes> = removed.cloned().collect();
         for key in removed {
             // A key may disappear only through a purge, and only after it was deleted.
-            let last = before
-                .remove(&key)
-                .filter(|last| last.is_tombstone() && replica.purges().dropped > 0);
-            let Some(last) = last else {
-                return Err(InvariantViolation::ClockWentBack { node, key });
-            };
-            self.keys.entry(key).or_default().purge(&last);
+            match before.remove(&key) {
+                Some(last) if has_purged(replica, &key, &last) => {
+                    self.keys.entry(key).or_default().on_purge(&last);
+                }
+                _ => return Err(InvariantViolation::ClockWentBack { node, key }),
+            }
             self.keys_dropped = self.keys_dropped.saturating_add(1);
         }
 
@@ -390,7 +302,7 @@ impl InvariantChecker {
             if let Some(last) = last {
                 check_monotonic(node, key, last, current)?;
             }
-            check_versions(node, key, history, current)?;
+            history.check_versions(node, key, current)?;
             before.insert(key.clone(), current.clone());
         }
         Ok(())
@@ -403,14 +315,10 @@ impl InvariantChecker {
             return;
         };
 
-        let others = &self.seen;
         for (key, history) in &mut self.keys {
-            let states = || others.values().filter_map(|seen| seen.keys.get(key));
-            let shown = &history.shown;
-            history.writes.retain(|dot, _| {
-                dot.actor != slot
-                    || shown.contains(dot)
-                    || states().any(|versions| versions.has_seen(*dot))
+            history.on_crash(slot, |dot| {
+                let mut states = self.seen.values().filter_map(|peer| peer.keys.get(key));
+                states.any(|versions| versions.has_seen(dot))
             });
         }
     }
@@ -431,40 +339,14 @@ impl InvariantChecker {
     ) -> Result<(), InvariantViolation> {
         let recovered: Vec<&EventualStore> = recovered.into_iter().collect();
         for (key, history) in &mut self.keys {
-            let states =
-                recovered.iter().filter_map(|replica| Some((replica, replica.versions(key)?)));
-            let states: Vec<_> = states.collect();
-            for (replica, versions) in &states {
-                check_versions(replica.config().id(), key, history, versions)?;
+            let mut durable = Vec::new();
+            for replica in &recovered {
+                if let Some(versions) = replica.versions(key) {
+                    history.check_versions(replica.config().id(), key, versions)?;
+                    durable.push(versions);
+                }
             }
-
-            // Every write that a client has seen must be on some disk, or purged.
-            let is_known =
-                |dot: &Dot<usize>| states.iter().any(|(_, versions)| versions.has_seen(*dot));
-            let is_purged = |dot: &Dot<usize>| {
-                history.purged.as_ref().is_some_and(|purged| purged.contains(*dot))
-            };
-            let mut lost = history.shown.iter().filter(|dot| !is_known(dot));
-            if let Some(&dot) = lost.find(|dot| !is_purged(dot)) {
-                let key = key.clone();
-                return Err(InvariantViolation::WriteNotDurable { key, dot });
-            }
-
-            // The same holds for every acknowledged delete.
-            let holds = |context: &VectorClock, versions: &Versions| {
-                context <= versions.context()
-                    && versions.siblings().iter().all(|sibling| !context.contains(sibling.dot))
-            };
-            let is_held = |context: &&VectorClock| {
-                history.is_purged(context)
-                    || states.iter().any(|(_, versions)| holds(context, versions))
-            };
-            if let Some(context) = history.deleted.iter().find(|context| !is_held(context)) {
-                return Err(InvariantViolation::DeleteNotDurable {
-                    key: key.clone(),
-                    context: context.clone(),
-                });
-            }
+            history.check_durable(key, &durable)?;
         }
         Ok(())
     }
@@ -495,44 +377,6 @@ fn check_monotonic(
         None => Ok(()),
         Some(sibling) => {
             Err(InvariantViolation::Resurrected { node, key: key.clone(), dot: sibling.dot })
-        }
-    }
-}
-
-/// Checks a key's versions against its history.
-fn check_versions(
-    node: NodeId,
-    key: &Bytes,
-    history: &mut KeyHistory,
-    current: &Versions,
-) -> Result<(), InvariantViolation> {
-    for sibling in current.siblings() {
-        let dot = sibling.dot;
-        if history.purged.as_ref().is_some_and(|purged| purged.contains(dot)) {
-            let key = key.clone();
-            return Err(InvariantViolation::Resurrected { node, key, dot });
-        }
-
-        let write = || Write { value: sibling.value.clone(), may_be_replaced: false };
-        if history.writes.entry(dot).or_insert_with(write).value != sibling.value {
-            let key = key.clone();
-            return Err(InvariantViolation::DotNamesTwo { node, key, dot });
-        }
-
-        let replaces = |(by, context): &(&Dot<usize>, &VectorClock)| {
-            context.contains(dot) && current.has_seen(**by)
-        };
-        if let Some((&by, _)) = history.replaced.iter().find(replaces) {
-            let key = key.clone();
-            return Err(InvariantViolation::NotReplaced { node, key, dot, by });
-        }
-    }
-
-    match history.dropped(current) {
-        None => Ok(()),
-        Some(dot) => {
-            let key = key.clone();
-            Err(InvariantViolation::Dropped { node, key, dot })
         }
     }
 }
