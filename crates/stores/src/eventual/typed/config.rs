@@ -36,6 +36,7 @@ const BATCH_WRITES: usize = 16;
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Config {
+    /// The settings of the underlying store, marked as holding CRDTs.
     pub(super) store: eventual::Config,
     pub(super) wait_max: Duration,
     pub(super) waiting_max: usize,
@@ -97,6 +98,7 @@ impl Config {
         (self.wait_max / ATTEMPTS).max(Duration::from_millis(1))
     }
 
+    /// The timing of stability queries. A batch is full well before a token reaches its limit.
     pub(super) fn timing(&self) -> QueryTiming {
         QueryTiming {
             batch: BATCH_WRITES.min(self.session_keys_max / 2),

@@ -25,8 +25,10 @@ pub(super) type Entry = (Bytes, ReadContext);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contexts {
-    /// Oldest first. The order only affects eviction, so `Eq` and `Hash` ignore it.
+    /// One entry per key, oldest first. The order only affects eviction, so `Eq` and `Hash` ignore
+    /// it.
     pub(super) entries: Vec<Entry>,
+    /// The contexts that have been dropped from `entries`.
     pub(super) evictions: Evictions,
 }
 
@@ -90,13 +92,16 @@ impl Contexts {
             return BTreeMap::new();
         }
 
+        // If `other` has a context for the key, that covers all its reads, and the two are merged.
         let theirs = other.by_key();
-        self.entries
-            .iter()
-            .filter(|(key, _)| !theirs.contains_key(key))
-            .map(|(key, context)| (key, Eviction::of(key, context)))
-            .filter(|(_, ours)| unknown.iter().any(|it| it.may_supersede(*ours)))
-            .collect()
+        let mut stale = BTreeMap::new();
+        for (key, context) in self.entries.iter().filter(|(key, _)| !theirs.contains_key(key)) {
+            let ours = Eviction::of(key, context);
+            if unknown.iter().any(|eviction| eviction.may_supersede(ours)) {
+                stale.insert(key, ours);
+            }
+        }
+        stale
     }
 
     fn by_key(&self) -> BTreeMap<&Bytes, &ReadContext> {
@@ -107,18 +112,24 @@ impl Contexts {
 /// Merges two context lists by key, oldest first. A key that is in both lists takes the more recent
 /// of its two positions.
 fn union(ours: &[Entry], theirs: &[Entry]) -> Vec<Entry> {
-    let mut merged = BTreeMap::<&Bytes, (usize, ReadContext)>::new();
+    struct Merged {
+        /// The number of newer entries, in the list that has fewer of them.
+        age: usize,
+        context: ReadContext,
+    }
+
+    let mut by_key = BTreeMap::new();
     for entries in [ours, theirs] {
         for (age, (key, context)) in entries.iter().rev().enumerate() {
-            let (least_age, union) = merged.entry(key).or_insert((age, ReadContext::new()));
-            *least_age = age.min(*least_age);
-            union.merge(context);
+            let merged = by_key.entry(key).or_insert(Merged { age, context: ReadContext::new() });
+            merged.age = merged.age.min(age);
+            merged.context.merge(context);
         }
     }
 
-    let mut merged = Vec::from_iter(merged);
-    merged.sort_by_key(|(_, (age, _))| Reverse(*age));
-    merged.into_iter().map(|(key, (_, context))| (key.clone(), context)).collect()
+    let mut entries = Vec::from_iter(by_key);
+    entries.sort_by_key(|(_, merged)| Reverse(merged.age));
+    entries.into_iter().map(|(key, merged)| (key.clone(), merged.context)).collect()
 }
 
 impl Merge for Contexts {
@@ -127,6 +138,8 @@ impl Merge for Contexts {
             return false;
         }
 
+        // With a stale context, a remove would miss updates that the session has read. Without one,
+        // it cancels all that its node holds, which includes them.
         let mut stale = self.stale_relative_to(other);
         stale.append(&mut other.stale_relative_to(self));
 

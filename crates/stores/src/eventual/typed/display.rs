@@ -17,6 +17,7 @@ use super::{Action, CrdtStore, Event, Message, Request};
 use crate::crdt::Crdt;
 use crate::eventual::{self, EventualStore, Versions};
 
+/// The maximum number of keys or writes shown.
 const KEYS_SHOWN: usize = 6;
 
 impl<T> Describe for CrdtStore<T>

@@ -53,15 +53,19 @@ impl Evictions {
 
     /// Appends the evictions that are not listed yet.
     pub(super) fn extend(&mut self, evictions: impl IntoIterator<Item = Eviction>) {
+        // Most calls add nothing, and need not build the set.
         let mut evictions = evictions.into_iter().peekable();
         if evictions.peek().is_none() {
             return;
         }
 
-        let mut listed: BTreeSet<_> = self.listed.iter().map(|it| it.digest).collect();
-        for eviction in evictions.filter(|it| listed.insert(it.digest)) {
-            self.listed.push(eviction);
-            self.count = self.count.saturating_add(1);
+        let mut digests: BTreeSet<_> = self.listed_digests().collect();
+        for eviction in evictions {
+            let is_new = digests.insert(eviction.digest);
+            if is_new {
+                self.listed.push(eviction);
+                self.count = self.count.saturating_add(1);
+            }
         }
     }
 
@@ -86,23 +90,35 @@ impl Evictions {
 
     /// The evictions of this log that `other` may lack.
     pub(super) fn unknown_to(&self, other: &Self) -> Vec<Eviction> {
+        // The sets of evictions that `other` certainly has: the empty one, its prefixes, and each
+        // of its listed entries.
         let mut known = BTreeSet::from([Self::new().digest()]);
         known.extend(other.prefix_digests());
-        known.extend(other.listed.iter().map(|it| it.digest));
+        known.extend(other.listed_digests());
 
-        let shared = self.prefix_digests().enumerate().filter(|(_, it)| known.contains(it)).last();
-        let Some((shared, _)) = shared else {
+        // Find the longest prefix of this log among them. Without one, even the unlisted evictions
+        // may be unknown, and one entry that matches any key stands for the whole log.
+        let prefixes = self.prefix_digests().enumerate();
+        let known_prefixes = prefixes.filter(|(_, digest)| known.contains(digest));
+        let Some((shared_len, _)) = known_prefixes.last() else {
             return vec![Eviction { key: None, digest: self.digest() }];
         };
-        self.listed.iter().skip(shared).filter(|it| !known.contains(&it.digest)).copied().collect()
+
+        let later = self.listed[shared_len..].iter();
+        later.filter(|eviction| !known.contains(&eviction.digest)).copied().collect()
     }
 
     pub(super) const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
+    /// The digest of all evictions, listed or not.
     pub(super) fn digest(&self) -> u64 {
-        self.listed.iter().fold(self.unlisted, |sum, it| sum.wrapping_add(it.digest))
+        self.listed_digests().fold(self.unlisted, u64::wrapping_add)
+    }
+
+    fn listed_digests(&self) -> impl Iterator<Item = u64> {
+        self.listed.iter().map(|eviction| eviction.digest)
     }
 
     /// The digest of each prefix of the log, starting with no listed evictions.
@@ -116,6 +132,7 @@ impl Evictions {
 }
 
 impl Eviction {
+    /// The entry for an evicted context of a key.
     pub(super) fn of(key: &[u8], context: &impl Serialize) -> Self {
         let mut bytes = Vec::new();
         let encoded = Bincode.encode(&(key, context), &mut bytes, usize::MAX);

@@ -58,7 +58,8 @@ impl Message {
     pub(super) fn needs_upgrade(&self) -> bool {
         match self {
             Self::Store(message) => {
-                let mut values = versions(message).iter().flat_map(|item| item.versions.values());
+                let mut values =
+                    carried_versions(message).iter().flat_map(|item| item.versions.values());
                 values.any(|value| formats::needs_upgrade(value))
             }
             Self::Fetch { .. } | Self::Purged { .. } => false,
@@ -68,7 +69,7 @@ impl Message {
 }
 
 /// The versions in a message that its receiver must merge.
-pub(super) fn versions(message: &eventual::Message) -> &[KeyVersions] {
+pub(super) fn carried_versions(message: &eventual::Message) -> &[KeyVersions] {
     match message {
         eventual::Message::Versions { items, .. }
         | eventual::Message::VersionsSince { items, .. } => items,

@@ -31,14 +31,27 @@ struct EncodedValue<T> {
     bytes: Bytes,
 }
 
+/// What a write does with the dependencies of the value that it replaces.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum OldDependencies {
+    /// Earlier updates may remain visible, so their readers still need them.
+    Keep,
+    /// The write overwrites every earlier update.
+    Drop,
+}
+
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
+    /// Computes what the request would do. `wall` is the wall clock, for the write's timestamp.
     pub(super) fn outcome(
         &self,
         request: &Request<T::Update>,
         wall: Time,
     ) -> Result<Outcome<T>, Refusal> {
-        let (id, key) = (request.id, request.key.clone());
+        let id = request.id;
+        let key = request.key.clone();
         let held = self.store.versions(&key);
+
+        // A write is based on the merge of all siblings at this node, so it replaces them all.
         let context = || match held {
             Some(versions) => CausalContext::new(request.key.clone(), versions.context().clone()),
             None => CausalContext::default(),
@@ -51,27 +64,26 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let (inner, value) = match &request.action {
             Action::Update(update) => put(self.apply_update(request, update, wall)?),
             Action::Delete if self.is_present(&key) => match self.reset(request, wall)? {
-                Some(written) => put(written),
+                Some(encoded) => put(encoded),
                 None => (eventual::Request::Delete { id, key, context: context() }, None),
             },
             Action::Get | Action::Delete => (eventual::Request::Get { id, key }, Value::of(held)?),
         };
 
-        let is_write = inner.context().is_some();
         let session = request.session.clone();
-        let session =
-            session.map(|it| self.response_token(it, &request.key, value.as_ref(), is_write));
+        let session = session.map(|session| self.response_token(session, &inner, value.as_ref()));
         Ok(Outcome { request: inner, value: value.and_then(Value::into_visible), session })
     }
 
-    /// Builds the session token for a response that returns `value`.
+    /// Builds the session token for the response to `inner`, which returns `value`.
     fn response_token(
         &self,
         mut session: Session,
-        key: &Bytes,
+        inner: &eventual::Request,
         value: Option<&Value<T>>,
-        is_write: bool,
     ) -> Session {
+        let key = inner.key();
+
         // If the token already has read contexts, it comes from a node that upgraded to cluster
         // version 1 before this node did.
         let has_contexts = T::OBSERVES && (self.is_upgraded() || !session.contexts.is_empty());
@@ -79,12 +91,16 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             session.begin_contexts();
         }
 
+        // The reader inherits the writers' dependencies, which keeps the token transitively closed.
         if let Some(value) = value {
             session.merge_past(&value.dependencies);
         }
+
+        // The session depends on all that this replica has seen of the key, and on its own write.
         let mut seen = self.seen(key);
         let next = self.next_write(key);
-        if let Some(dot) = Dot::new(next.node, next.number).filter(|_| is_write) {
+        let is_write = inner.context().is_some();
+        if is_write && let Some(dot) = Dot::new(next.node, next.number) {
             seen.witness(dot);
         }
         session.set(key, seen);
@@ -112,12 +128,15 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let limits = self.store.config.write_limits();
         let may_be_oversized =
             self.is_upgraded() && self.stored_bytes(&request.key) > limits.value_bytes_max / 2;
-        let size = may_be_oversized.then(|| value.size());
+        let size_before = may_be_oversized.then(|| value.size());
 
         // The values that the client has not read remain, and so do their dependencies.
         let overwrites =
-            T::OVERWRITES && context.is_none_or(|it| covers(it, &value.state.read_context()));
-        let writer = self.begin_write(&mut value, request, overwrites, wall)?;
+            T::OVERWRITES && context.is_none_or(|read| covers(read, &value.state.read_context()));
+        let old = if overwrites { OldDependencies::Drop } else { OldDependencies::Keep };
+        let writer = self.begin_write(&mut value, request, old, wall)?;
+
+        // With a context, the update cancels only what its client has read.
         let applied = match context {
             Some(context) => value.state.apply_observed(update, context, writer),
             None => value.state.apply(update, writer),
@@ -125,7 +144,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         applied.map_err(|_| Refusal::Overflow)?;
         value.is_deleted = false;
 
-        let is_no_larger = size.is_some_and(|before| !value.size().has_grown_from(before));
+        let is_no_larger = size_before.is_some_and(|before| !value.size().has_grown_from(before));
         let bytes_max = if is_no_larger { limits.merged_bytes_max } else { limits.value_bytes_max };
         let bytes = value.encode(limits.value_bytes_max, bytes_max)?;
         Ok(EncodedValue { value, bytes })
@@ -148,18 +167,19 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let limits = self.store.config.write_limits();
         let mut creates_markers = true;
         loop {
+            // A value that does not decode can still be deleted, by a tombstone.
             let Ok(Some(mut value)) = Value::<T>::of(self.store.versions(&request.key)) else {
                 return Ok(None);
             };
 
             let context =
                 read_context(request).cloned().unwrap_or_else(|| value.state.read_context());
-            let mut writer = self.begin_write(&mut value, request, false, wall)?;
+            let mut writer = self.begin_write(&mut value, request, OldDependencies::Keep, wall)?;
             writer.creates_markers = creates_markers;
             value.reset(&context, writer)?;
             if value.is_deleted {
                 // The purge would drop the dependencies in any case.
-                value.dependencies.drop_stable(|_, _| true);
+                value.dependencies.drop_dependencies();
             }
 
             match value.encode(limits.value_bytes_max, limits.merged_bytes_max) {
@@ -178,17 +198,23 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         &self,
         value: &mut Value<T>,
         request: &Request<T::Update>,
-        overwrites: bool,
+        old: OldDependencies,
         wall: Time,
     ) -> Result<Writer, Refusal> {
         let mut past = request.session.as_ref().map(Session::past).unwrap_or_default();
+
+        // The timestamp exceeds those of the token and of the replaced value, whatever the wall
+        // clock says. Otherwise a last-writer-wins register could prefer a write that precedes this
+        // one.
         let latest = past.stamp.max(value.dependencies.stamp);
-        let stamp = Hlc::new(DriftPolicy::Off).receive(wall.as_nanos() / 1_000_000, latest);
+        let wall_ms = wall.as_nanos() / 1_000_000;
+        let stamp = Hlc::new(DriftPolicy::Off).receive(wall_ms, latest);
         past.stamp = stamp.map_err(|_| Refusal::Overflow)?;
 
-        if !overwrites {
+        if old == OldDependencies::Keep {
             past.merge(&value.dependencies);
         }
+
         // The key's own clock covers dependencies on the same key.
         past.set(&request.key, VersionVector::new());
         past.drop_stable(|key, dot| self.stability.contains(key, dot));
@@ -198,24 +224,32 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(writer)
     }
 
+    /// Predicts the dot that the underlying store assigns to this node's next write of the key. The
+    /// value and the token both name it before the write happens.
     fn next_write(&self, key: &[u8]) -> NextWrite {
         let config = &self.store.config;
-        let previous = self.store.versions(key).map_or(0, |it| it.context().get(config.slot()));
+        let previous =
+            self.store.versions(key).map_or(0, |versions| versions.context().get(config.slot()));
         let number = previous.max(self.store.counter_floor(key)).saturating_add(1);
         NextWrite { node: config.id(), number, previous }
     }
 
     /// The writes of a key that this replica has seen and not purged.
     fn seen(&self, key: &[u8]) -> VersionVector<NodeId> {
-        let counters = self.store.versions(key).map_or(&[][..], |it| it.context().as_slice());
+        let counters =
+            self.store.versions(key).map_or(&[][..], |versions| versions.context().as_slice());
         self.store.config.members().iter().copied().zip(counters.iter().copied()).collect()
     }
 
+    /// The total size of the key's siblings.
     fn stored_bytes(&self, key: &[u8]) -> usize {
-        self.store.versions(key).map_or(0, |it| it.values().map(|value| value.len()).sum())
+        self.store
+            .versions(key)
+            .map_or(0, |versions| versions.values().map(|value| value.len()).sum())
     }
 }
 
+/// What the request's session has read of its key, if the token has kept that.
 fn read_context<U>(request: &Request<U>) -> Option<&ReadContext> {
     request.session.as_ref()?.contexts.get(&request.key)
 }

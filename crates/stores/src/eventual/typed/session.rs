@@ -19,7 +19,9 @@ use super::evictions::{Eviction, Evictions};
 use super::stability::Write;
 use crate::crdt::Merge;
 
+/// The tag of the entry with the read contexts.
 const CONTEXTS: u8 = 1;
+/// The tag of the entry with the eviction log.
 const EVICTIONS: u8 = 2;
 
 /// A session token. For each key, it records the versions that a client has written or read, and
@@ -58,8 +60,12 @@ const EVICTIONS: u8 = 2;
 /// the reads of both clients, but may lack some of their [read contexts](super#read-contexts).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Session {
+    /// The greatest timestamp in the causal past. The session's next write exceeds it.
     pub(super) stamp: HlcStamp,
+    /// The dependencies: for each key, the writes in the causal past that are not known to be
+    /// stable. No vector is empty, because the encoding gives that another meaning.
     versions: BTreeMap<Bytes, VersionVector<NodeId>>,
+    /// Empty in a token of cluster version 0, and in the dependencies that a value stores.
     pub(super) contexts: Contexts,
 }
 
@@ -129,6 +135,11 @@ impl Session {
         }
     }
 
+    /// Removes all dependencies, and keeps the timestamp.
+    pub(super) fn drop_dependencies(&mut self) {
+        self.versions.clear();
+    }
+
     /// Removes the dependencies that `is_stable` accepts.
     pub(super) fn drop_stable(&mut self, is_stable: impl Fn(&[u8], &Dot<NodeId>) -> bool) {
         self.versions.retain(|key, vector| {
@@ -149,6 +160,7 @@ impl Session {
     }
 }
 
+/// Removes the nodes whose latest write `is_dropped` accepts. It allocates only if there is one.
 fn drop_dots(vector: &mut VersionVector<NodeId>, is_dropped: impl Fn(&Dot<NodeId>) -> bool) {
     if dots(vector).any(|dot| is_dropped(&dot)) {
         let rest = dots(vector).filter(|dot| !is_dropped(dot));
@@ -156,6 +168,7 @@ fn drop_dots(vector: &mut VersionVector<NodeId>, is_dropped: impl Fn(&Dot<NodeId
     }
 }
 
+/// The latest write of each node.
 fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
     vector.iter().filter_map(|(&node, number)| Dot::new(node, number))
 }
@@ -169,6 +182,8 @@ impl Merge for Session {
             // The result must remain readable at cluster version 0.
             (true, true) => false,
             (false, false) => self.contexts.merge(&other.contexts),
+            // Only one token has contexts. The other may have read the same keys later, so its
+            // reads are logged as evicted.
             (true, false) => {
                 self.begin_contexts();
                 self.contexts.merge(&other.contexts);

@@ -35,12 +35,15 @@ const CAPACITY: usize = 65_536;
 /// The maximum number of one token's writes that are queried at once.
 const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
 
-/// Upper bounds on the encoded size of a write without its key, and of a message without writes.
+/// An upper bound on the encoded size of a write without its key.
 const WRITE_BYTES_MAX: usize = 20;
+/// An upper bound on the encoded size of a message without writes.
 const HEADER_BYTES_MAX: usize = 16;
+/// The size at which a batch of writes ends, unless the environment's limit is lower.
 const MESSAGE_BYTES_MAX: usize = 32 << 10;
 
-/// Identifies a write by its key and its dot (node and sequence number).
+/// Identifies a write by its key and its dot (node and sequence number). It is a pair because the
+/// public [`Message`] carries it in this form.
 pub(super) type Write = (Bytes, Dot<NodeId>);
 
 /// The timing of stability queries.
@@ -56,12 +59,15 @@ pub(super) struct QueryTiming {
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Stability {
-    /// The stable writes, in two generations. The older one is dropped when the newer one is full.
+    /// The stable writes that were learned most recently, for at most [`CAPACITY`] keys.
     recent: BTreeMap<Bytes, VersionVector<NodeId>>,
+    /// The previous generation of `recent`. It is dropped when `recent` is full again.
     older: BTreeMap<Bytes, VersionVector<NodeId>>,
+    /// The writes for the next round of queries.
     wanted: BTreeSet<Write>,
+    /// The writes that have been queried, and are not confirmed yet.
     queries: BTreeMap<Write, Query>,
-    /// The time of the next query.
+    /// The time of the next round; `None` exactly if `wanted` is empty.
     pub(super) query_at: Option<Time>,
 }
 
@@ -69,7 +75,8 @@ pub(super) struct Stability {
 struct Query {
     /// The peers that have not confirmed the write.
     missing: Vec<NodeId>,
-    at: Time,
+    /// The time of the last round that included the write.
+    started_at: Time,
 }
 
 /// The result of starting queries.
@@ -84,11 +91,13 @@ pub(super) struct QueryBatch {
 impl Stability {
     /// Queues the token's writes for the next query, unless they are known to be stable.
     pub(super) fn want(&mut self, session: &Session, now: Time, timing: QueryTiming) {
+        // The set is moved out, because the loop borrows the rest of `self`.
         let mut wanted = mem::take(&mut self.wanted);
         let unknown = session.writes().filter(|(key, dot)| !self.contains(key, dot));
         for (key, dot) in unknown.take(TOKEN_WRITES_MAX) {
             let write = (key.clone(), dot);
-            let is_due = self.queries.get(&write).is_none_or(|it| it.at + timing.retry <= now);
+            let is_due =
+                self.queries.get(&write).is_none_or(|query| query.has_expired(now, timing));
             if is_due && wanted.len() < CAPACITY {
                 wanted.insert(write);
             }
@@ -111,7 +120,7 @@ impl Stability {
         self.query_at = None;
         if self.queries.len() + self.wanted.len() > CAPACITY {
             // Keep recent queries. Otherwise large tokens could evict each other's queries forever.
-            self.queries.retain(|_, query| now < query.at + timing.retry);
+            self.queries.retain(|_, query| !query.has_expired(now, timing));
         }
 
         let mut result = QueryBatch::default();
@@ -122,9 +131,10 @@ impl Stability {
                 continue;
             }
 
-            let new = || Query { missing: store.config.peers().collect(), at: now };
+            // A repeated query keeps the confirmations that it has.
+            let new = || Query { missing: store.config.peers().collect(), started_at: now };
             let query = self.queries.entry(write.clone()).or_insert_with(new);
-            query.at = now;
+            query.started_at = now;
             if query.is_confirmed(store, &write) || store.has_purged(key, dot) {
                 self.insert(&write);
                 result.stable.push(write);
@@ -143,8 +153,9 @@ impl Stability {
         held: Vec<Write>,
         purged: Vec<Write>,
     ) -> Vec<Write> {
+        // Only the node that accepted a write can know that it was purged.
         let mut stable = purged;
-        stable.retain(|write| write.1.actor == from && self.queries.contains_key(write));
+        stable.retain(|write @ (_, dot)| dot.actor == from && self.queries.contains_key(write));
 
         for write in held {
             if let Some(query) = self.queries.get_mut(&write) {
@@ -173,8 +184,9 @@ impl Stability {
     /// Whether a peer's response can advance the query. The node that accepted the write may have
     /// purged it since it confirmed it.
     pub(super) fn awaits(&self, peer: NodeId, write: &Write) -> bool {
-        write.1.actor == peer
-            || self.queries.get(write).is_some_and(|it| it.missing.contains(&peer))
+        let (_, dot) = write;
+        dot.actor == peer
+            || self.queries.get(write).is_some_and(|query| query.missing.contains(&peer))
     }
 
     /// Whether no query is pending.
@@ -190,6 +202,13 @@ impl Stability {
 }
 
 impl Query {
+    /// Whether the query may be repeated.
+    fn has_expired(&self, now: Time, timing: QueryTiming) -> bool {
+        self.started_at + timing.retry <= now
+    }
+
+    /// Whether every member holds the write. This node must hold it too, or a session that has
+    /// dropped the dependency could read an older value here.
     fn is_confirmed(&self, store: &EventualStore, (key, dot): &Write) -> bool {
         self.missing.is_empty() && store.has_seen(key, dot)
     }
@@ -203,6 +222,7 @@ pub(super) fn confirmed(store: &EventualStore, writes: Vec<Write>) -> Option<Mes
     (!held.is_empty() || !purged.is_empty()).then_some(Message::Confirmed { held, purged })
 }
 
+/// An upper bound on the encoded size of a write.
 pub(super) fn estimated_bytes((key, _): &Write) -> usize {
     key.len() + WRITE_BYTES_MAX
 }
@@ -229,13 +249,16 @@ pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
 
 /// Lookups of the writes that a token refers to.
 impl EventualStore {
+    /// Whether the key's clock at this replica covers the write.
     pub(super) fn has_seen(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
-        let slot = self.config.members().binary_search(&dot.actor).ok();
-        let found = self.versions(key).zip(slot);
-        found.is_some_and(|(versions, slot)| versions.has_seen(dot.map(|_| slot)))
+        let Ok(slot) = self.config.members().binary_search(&dot.actor) else {
+            return false;
+        };
+        self.versions(key).is_some_and(|versions| versions.has_seen(dot.map(|_| slot)))
     }
 
-    /// Whether this node accepted the write and has purged it since.
+    /// Whether this node accepted the write and has purged it since. A missing write of another
+    /// node may instead be in transit, so it never counts as purged.
     pub(super) fn has_purged(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
         dot.actor == self.config.id()
             && dot.number() <= self.counter_floor(key)

@@ -35,6 +35,7 @@ use serde::de::DeserializeOwned;
 use transport::environment::ClusterVersions;
 use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Stored, Time};
 
+use super::message::carried_versions;
 use super::outcome::Outcome;
 use super::stability::{self, Stability, Write};
 use super::upgrade::{Negotiation, Statement, VERSION};
@@ -56,9 +57,14 @@ use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, fo
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct CrdtStore<T: Crdt> {
     pub(super) config: Config,
+    /// Holds the encoded values. Its configuration is the one that `fit` lowers, so read the limits
+    /// there, and not from `config.store`.
     pub(super) store: EventualStore,
+    /// A buffer for the effects of `store`. It is empty except within [`nested`](Self::nested).
     outbox: Effects<EventualStore>,
+    /// The requests that wait for other nodes. None of them has had an effect yet.
     waiting: Waiting<T::Update>,
+    /// The writes that every member is known to hold, and the queries about others.
     pub(super) stability: Stability,
     /// `None` once cluster version 1 is in force.
     negotiation: Option<Negotiation>,
@@ -112,15 +118,21 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
     /// Checks a request, and returns the writes that it must wait for.
     fn admit(&self, request: &Request<T::Update>) -> Result<Vec<Dot<NodeId>>, Refusal> {
-        let (id, key) = (request.id, &request.key);
-        if self.waiting.contains(id) {
+        let Request { id, key, .. } = request;
+        if self.waiting.contains(*id) {
             return Err(eventual::Refusal::RepeatedId.into());
         }
-        self.store.check(&eventual::Request::Get { id, key: key.clone() })?;
+        self.store.check(&eventual::Request::Get { id: *id, key: key.clone() })?;
 
         let Some(session) = &request.session else {
             return Ok(Vec::new());
         };
+        self.check_token(request, session)?;
+        self.missing_writes(key, session)
+    }
+
+    /// Rejects a token that this node cannot use, however long the request would wait for writes.
+    fn check_token(&self, request: &Request<T::Update>, session: &Session) -> Result<(), Refusal> {
         // Before cluster version 1, tokens never shrink, so waiting would not help.
         if !self.is_upgraded() {
             self.check_size(session)?;
@@ -140,26 +152,33 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         // node has upgraded too, a delete would also remove updates that the client has not read.
         if let Some(negotiation) = &self.negotiation
             && matches!(request.action, Action::Delete)
-            && session.has_context(key)
+            && session.has_context(&request.key)
         {
             return Err(Refusal::Behind {
                 origin: negotiation.pending_peer().unwrap_or(config.id()),
             });
         }
+        Ok(())
+    }
 
-        let is_missing = |dot: &_| {
+    /// The writes of the key that the token depends on, and that have not reached this node.
+    fn missing_writes(&self, key: &[u8], session: &Session) -> Result<Vec<Dot<NodeId>>, Refusal> {
+        let is_missing = |dot: &Dot<NodeId>| {
             !self.store.has_seen(key, dot)
                 && !self.store.has_purged(key, dot)
                 && !self.stability.contains(key, dot)
         };
         let missing: Vec<_> = session.dots(key).filter(is_missing).collect();
-        let origin = config.id();
+
+        // This node's own writes are durable before a token names them, so none can be in transit.
+        let origin = self.store.config.id();
         if missing.iter().any(|dot| dot.actor == origin) {
             return Err(Refusal::UnknownWrite { origin });
         }
         Ok(missing)
     }
 
+    /// Rejects a token that depends on more than `session_keys_max` keys.
     fn check_size(&self, session: &Session) -> Result<(), Refusal> {
         let keys = session.keys().len();
         let keys_max = self.config.session_keys_max;
@@ -181,10 +200,12 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
+    /// Whether the request has time left, and there is room for it to wait.
     fn may_wait(&self, waiter: &Waiter<T::Update>, now: Time) -> bool {
         now < waiter.expires && self.waiting.len() < self.config.waiting_max
     }
 
+    /// Lets a request wait until its next retry, or until it expires.
     fn park(&mut self, waiter: Waiter<T::Update>, now: Time) {
         let timer = waiter.expires.min(now + self.config.retry_interval());
         self.waiting.insert(waiter, timer);
@@ -234,6 +255,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             }
         };
 
+        // Check the response's token before the write, because a rejected request has no effect.
         if let Some(session) = &outcome.session {
             self.want_stable(session, cx.now());
             if let Err(refusal) = self.check_size(session) {
@@ -261,12 +283,15 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         cx.emit_early(Event::Refused { request: waiter.into_request(), refusal });
     }
 
+    /// Passes the computed write or read to the underlying store, and responds once it is durable.
     fn commit(
         &mut self,
         waiter: Waiter<T::Update>,
         Outcome { request: inner, value, session }: Outcome<T>,
         cx: &mut Context<'_, Self>,
     ) {
+        // The delete gets a dot. Otherwise the token could not name it, and the session could read
+        // the deleted value at another node.
         let mut refused = None;
         self.nested(cx, |store, cx| match store.perform(&inner, Deletes::Numbered, cx) {
             Ok(_) => store.await_disk(inner.id()),
@@ -278,9 +303,12 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
         let request = waiter.request;
         cx.emit_after(Event::Done { id: request.id, value, session }, self.store.newest);
+
+        // The write has bypassed the store's `step`, which would have done this.
         self.nested(cx, EventualStore::checkpoint);
     }
 
+    /// Retries the requests whose timers have expired. Those that may not wait again are rejected.
     fn retry_due(&mut self, cx: &mut Context<'_, Self>) {
         while let Some(waiter) = self.waiting.pop_due(cx.now()) {
             if waiter.missing.is_empty() {
@@ -302,6 +330,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         if let Some(statement) = Statement::of(&message) {
             return self.on_statement(from, statement, cx);
         }
+
+        // The sender is at version 1, which shows that every member supports it.
         if !self.is_upgraded() && message.needs_upgrade() {
             self.upgrade(cx);
         }
@@ -316,6 +346,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
                 }
             }
             Message::Confirm { writes } => {
+                // Tokens drop a confirmed write, so a crash must not be able to erase it here.
                 if let Some(message) = stability::confirmed(&self.store, writes) {
                     cx.send_after(from, message, self.store.newest);
                 }
@@ -331,18 +362,21 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
+    /// Passes a message to the underlying store, and then acts on the writes that it brought.
     fn on_store_message(
         &mut self,
         from: NodeId,
         message: eventual::Message,
         cx: &mut Context<'_, Self>,
     ) {
-        let items = super::message::versions(&message).iter();
-        let before: Vec<_> = items.map(|it| (it.key.clone(), self.siblings(&it.key))).collect();
+        // The store consumes the message, so note first what is needed afterwards.
+        let items = carried_versions(&message);
+        let dots_before: Vec<_> =
+            items.iter().map(|item| (item.key.clone(), self.visible_dots(&item.key))).collect();
         let fetched_key = Probe::of(&message).and_then(|probe| probe.fetched_key());
 
         // A request must not wait for a purged tombstone that a peer still offers.
-        for item in super::message::versions(&message) {
+        for item in items {
             if let Some(dropped) = &mut self.store.dropped_tombstones
                 && dropped.contains(item)
                 && !self.waiting.missing(&item.key).is_empty()
@@ -360,8 +394,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             }
         }
 
-        for (key, siblings) in before {
-            if self.siblings(&key) != siblings {
+        for (key, dots) in dots_before {
+            if self.visible_dots(&key) != dots {
                 cx.emit_after(Event::Changed { key: key.clone() }, self.store.newest);
             }
             for waiter in self.waiting.release(&key, |dot| self.store.has_seen(&key, dot)) {
@@ -371,11 +405,16 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     /// The writes that make up the value of a key; none if it is deleted.
-    fn siblings(&self, key: &[u8]) -> Vec<Dot<usize>> {
-        let versions = self.store.versions(key).filter(|_| self.is_present(key));
-        versions.iter().flat_map(|it| it.siblings()).map(|sibling| sibling.dot).collect()
+    fn visible_dots(&self, key: &[u8]) -> Vec<Dot<usize>> {
+        match self.store.versions(key) {
+            Some(versions) if !formats::is_deleted(versions) => {
+                versions.siblings().iter().map(|sibling| sibling.dot).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
+    /// Responds to a peer that lacks the writes `dots` of a key.
     fn on_fetch(
         &mut self,
         to: NodeId,
@@ -386,6 +425,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         if dots.iter().any(|dot| self.store.has_seen(&key, dot))
             && let Some(versions) = self.store.versions(&key)
         {
+            // A second copy would only lengthen the queue. The peer fetches again after the probe.
             if self.store.in_flight.contains_versions(to, &key, cx.now()) {
                 self.nested(cx, |store, cx| store.probe(to, Some(&key), cx));
             } else {
@@ -395,6 +435,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
                 cx.send_after(to, Message::Store(message), self.store.newest);
             }
         }
+
+        // A purged write never arrives, and only the node that accepted it can tell.
         if let Some(dot) = dots.iter().find(|dot| self.store.has_purged(&key, dot)) {
             cx.send_after(to, Message::Purged { key, number: dot.number() }, self.store.newest);
         }
@@ -415,6 +457,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
 // Stable writes, and the cluster version.
 impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
+    /// Asks the peers which of the wanted writes they hold, if the time for that has come.
     fn confirm_if_due(&mut self, cx: &mut Context<'_, Self>) {
         if self.stability.query_at.is_some_and(|due| due <= cx.now()) {
             let queried = self.stability.start_queries(&self.store, cx.now(), self.config.timing());
@@ -431,7 +474,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let mut writes = Vec::new();
         let mut needs_probe = false;
         for write in open.iter().filter(|write| self.stability.awaits(peer, write)) {
-            let item = Item::Query(write.0.clone(), write.1);
+            let (key, dot) = write;
+            let item = Item::Query(key.clone(), *dot);
             if in_flight.contains(peer, &item, cx.now()) {
                 needs_probe = true;
             } else {
@@ -469,6 +513,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let keys_max = self.config.session_keys_max;
         let ready = self.waiting.take_too_large(|waiter| {
             let Some(session) = waiter.oversized_token::<T>(keys_max) else {
+                // It was the response's token that was too large.
                 return true;
             };
             stable.iter().for_each(|write| session.drop_write(write));
@@ -480,6 +525,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
+    /// Announces this node's support for cluster version 1, until that is in force.
     fn offer_if_due(&mut self, cx: &mut Context<'_, Self>) {
         let Some(negotiation) = &mut self.negotiation else {
             return;
@@ -492,7 +538,9 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     fn on_statement(&mut self, from: NodeId, statement: Statement, cx: &mut Context<'_, Self>) {
-        if self.negotiation.as_mut().is_some_and(|it| it.record_support(from, statement)) {
+        if let Some(negotiation) = &mut self.negotiation
+            && negotiation.record_support(from, statement)
+        {
             self.upgrade(cx);
         }
         if statement == Statement::Offer {
@@ -544,7 +592,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
     }
 
     fn deadline(&self) -> Option<Time> {
-        let offer_at = self.negotiation.as_ref().and_then(|it| it.offer_at);
+        let offer_at = self.negotiation.as_ref().and_then(|negotiation| negotiation.offer_at);
         let times =
             [self.store.deadline(), self.waiting.next_timer(), self.stability.query_at, offer_at];
         times.into_iter().flatten().min()

@@ -31,18 +31,24 @@ pub(super) const VERSION: u32 = 1;
 pub(super) enum Statement {
     /// Announces support, and asks the receiver to announce its own.
     Offer,
+    /// Announces support, in response to an offer.
     Accept,
     /// Every member supports the version.
     InForce,
 }
 
 impl Statement {
+    /// Decodes a message. Returns `None` if it is not a statement.
     pub(super) fn of(message: &Message) -> Option<Self> {
         let Message::Fetch { key, missing } = message else {
             return None;
         };
+        if !missing.is_empty() {
+            return None;
+        }
+
         let mut all = [Self::Offer, Self::Accept, Self::InForce].into_iter();
-        all.find(|statement| missing.is_empty() && statement.text().as_bytes() == &**key)
+        all.find(|statement| statement.text().as_bytes() == &**key)
     }
 
     pub(super) fn message(self) -> Message {
@@ -80,6 +86,7 @@ impl Negotiation {
         self.pending.is_empty() || statement == Statement::InForce
     }
 
+    /// One of the peers that have not stated their support yet.
     pub(super) fn pending_peer(&self) -> Option<NodeId> {
         self.pending.first().copied()
     }

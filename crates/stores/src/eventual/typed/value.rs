@@ -36,6 +36,7 @@ use crate::crdt::{ActorId, Crdt, Merge, ReadContext, Writer, covers};
 use crate::eventual::formats::{BASIC_PREFIX, DELETED_PREFIX, EXTENDED_PREFIX};
 use crate::eventual::{self, Versions};
 
+/// A decoded sibling, or the merge of several.
 #[derive(Default)]
 pub(super) struct Value<T> {
     /// The authors for the parts of the state that do not support resets. A delete clears them.
@@ -44,25 +45,30 @@ pub(super) struct Value<T> {
     pub(super) dependencies: Session,
     pub(super) state: T,
     resets: Resets,
+    /// Whether a reset has cancelled every update. The key then reads as absent, and may be purged.
     pub(super) is_deleted: bool,
 }
 
 /// The metadata that survives resets.
 #[derive(Default, Deserialize, Serialize)]
 struct Resets {
+    /// The authors for the parts of the state that support resets.
     authors: Authors,
     /// The updates that resets have cancelled. They are recorded here because a reset may drop the
     /// map entry that contained them.
     cancelled: VersionVector<ActorId>,
 }
 
+/// The nodes that have written a value.
 #[derive(Clone, Default, Deserialize, PartialEq, Serialize)]
 struct Authors(BTreeMap<NodeId, Author>);
 
 /// The latest write of one node that a value descends from.
 #[derive(Clone, Copy, Deserialize, PartialEq, Serialize)]
 struct Author {
+    /// The sequence number of that write.
     number: u64,
+    /// The sequence number of the first write of the node's current actor.
     incarnation: u64,
 }
 
@@ -70,16 +76,19 @@ struct Author {
 #[derive(Clone, Copy)]
 pub(super) struct NextWrite {
     pub(super) node: NodeId,
+    /// The sequence number of the dot that the store will assign.
     pub(super) number: u64,
-    /// The number of the node's previous write of the key.
+    /// The node's counter in the key's clock before the write.
     pub(super) previous: u64,
 }
 
 /// The size of a state, without the dependencies and the authors.
 #[derive(Clone, Copy)]
 pub(super) struct Size {
+    /// The encoded size.
     bytes: u64,
-    context: usize,
+    /// The number of entries in its read context.
+    context_len: usize,
 }
 
 impl Size {
@@ -89,15 +98,19 @@ impl Size {
     /// the counter next update the key. The read context shrinks immediately, however, so such a
     /// removal does not count as growth.
     pub(super) const fn has_grown_from(self, before: Self) -> bool {
-        self.bytes > before.bytes && self.context >= before.context
+        self.bytes > before.bytes && self.context_len >= before.context_len
     }
 }
 
 impl Authors {
     /// Records a write, and returns its actor.
     fn actor(&mut self, NextWrite { node, number, previous }: NextWrite) -> ActorId {
-        let continued = self.0.get(&node).filter(|author| author.number == previous);
-        let incarnation = continued.map_or(number, |author| author.incarnation);
+        let incarnation = match self.0.get(&node) {
+            Some(author) if author.number == previous => author.incarnation,
+            // The value lacks the node's latest write. The old actor could then reuse the
+            // identities of updates that a concurrent sibling still carries.
+            _ => number,
+        };
         self.0.insert(node, Author { number, incarnation });
         ActorId::new(node, incarnation)
     }
@@ -132,9 +145,12 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
             merged.state.merge(&sibling.state);
             Merge::merge(&mut merged.resets.authors.0, &sibling.resets.authors.0);
             merged.resets.cancelled.merge(&sibling.resets.cancelled);
+
+            // An update that is concurrent with a delete keeps the key alive.
             merged.is_deleted &= sibling.is_deleted;
         }
 
+        // A concurrent sibling may have brought back a map entry that a reset had dropped.
         if !merged.resets.cancelled.is_empty() {
             merged.state.repeat_reset(&ReadContext::from(&merged.resets.cancelled));
         }
@@ -150,6 +166,9 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
     pub(super) fn writer(&mut self, next: NextWrite, stamp: HlcStamp) -> Writer {
         let fallback_actor = self.authors.actor(next);
         let persistent_actor = self.resets.authors.actor(next);
+
+        // All parts of the value share one sequence per actor, so that one context is exact for
+        // all. It continues after cancelled updates, which the state may no longer show.
         let last = self.state.read_context().last(&persistent_actor);
         let last = last.max(self.resets.cancelled.get(&persistent_actor));
         Writer::across_resets(persistent_actor, fallback_actor, last, stamp).for_part::<T>()
@@ -173,11 +192,12 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
     }
 
     pub(super) fn size(&self) -> Size {
+        // With a limit of zero, the encoder reports the length in its error.
         let bytes = match Bincode.encode(&self.state, &mut Vec::new(), 0) {
             Err(FrameError::Oversized { len, .. }) => len,
             _ => 0,
         };
-        Size { bytes, context: self.state.read_context().size() }
+        Size { bytes, context_len: self.state.read_context().size() }
     }
 
     /// Encodes a value of at most `bytes_max` bytes. Above `basic_bytes_max` it uses the extended
@@ -187,19 +207,25 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
         basic_bytes_max: usize,
         bytes_max: usize,
     ) -> Result<Bytes, Refusal> {
-        let body = (&self.authors, &self.dependencies, &self.state);
+        // The basic format omits `resets`, so it suits only a value from which they can be derived.
         let is_basic = !self.is_deleted
             && self.resets.cancelled.is_empty()
             && self.resets.authors == self.authors;
-        let prefix: &[u8] = match (is_basic, self.is_deleted) {
-            (true, _) => &BASIC_PREFIX,
-            (false, false) => &EXTENDED_PREFIX,
-            (false, true) => &DELETED_PREFIX,
+        let prefix: &[u8] = if self.is_deleted {
+            &DELETED_PREFIX
+        } else if is_basic {
+            &BASIC_PREFIX
+        } else {
+            &EXTENDED_PREFIX
         };
 
+        let body = (&self.authors, &self.dependencies, &self.state);
         let mut bytes = prefix.to_vec();
         let mut result = Bincode.encode(&body, &mut bytes, bytes_max);
-        if result.is_ok() && (!is_basic || bytes.len() > basic_bytes_max) {
+
+        // The size is known only now, and may rule out the basic format after all.
+        let stays_basic = is_basic && bytes.len() <= basic_bytes_max;
+        if result.is_ok() && !stays_basic {
             if is_basic {
                 bytes.splice(..BASIC_PREFIX.len(), EXTENDED_PREFIX);
             }
@@ -226,9 +252,9 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
         }
 
         let is_deleted = bytes.starts_with(&DELETED_PREFIX);
-        let body = bytes.strip_prefix(if is_deleted { &DELETED_PREFIX } else { &EXTENDED_PREFIX });
-        let body = Bincode.decode(body.ok_or(Refusal::Undecodable)?);
-        let (authors, dependencies, state, resets) = body.map_err(undecodable)?;
+        let prefix = if is_deleted { DELETED_PREFIX } else { EXTENDED_PREFIX };
+        let body = bytes.strip_prefix(&prefix).ok_or(Refusal::Undecodable)?;
+        let (authors, dependencies, state, resets) = Bincode.decode(body).map_err(undecodable)?;
         Ok(Self { authors, dependencies, state, resets, is_deleted })
     }
 }

@@ -5,6 +5,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 
 use clocks::Dot;
 use transport::{Bytes, NodeId, RequestId, Time};
@@ -12,10 +13,14 @@ use transport::{Bytes, NodeId, RequestId, Time};
 use super::{Request, Session};
 use crate::crdt::Crdt;
 
+/// A request that has been admitted, and not yet executed.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiter<U> {
     pub(super) request: Request<U>,
+    /// The writes of the request's key that its token depends on, and that have not arrived. Once
+    /// there are none, only a token that is too large can make the request wait.
     pub(super) missing: Vec<Dot<NodeId>>,
+    /// From this time on, the request is rejected if it would have to wait.
     pub(super) expires: Time,
     /// The client's original token, if the token in `request` has been shrunk.
     original_token: Option<Session>,
@@ -30,8 +35,14 @@ impl<U> Waiter<U> {
     /// the writes that all members have stored. Shrinking the token in place preserves that
     /// progress even if the node's stability cache evicts those writes.
     pub(super) fn oversized_token<T: Crdt>(&mut self, keys_max: usize) -> Option<&mut Session> {
-        let session = self.request.session.as_mut().filter(|it| it.keys().len() > keys_max)?;
+        let session = self.request.session.as_mut()?;
+        if session.keys().len() <= keys_max {
+            return None;
+        }
         self.original_token.get_or_insert_with(|| session.clone());
+
+        // A token of cluster version 0 shows its reads only by its keys, so log them before the
+        // caller drops any.
         if T::OBSERVES {
             session.begin_contexts();
         }
@@ -47,32 +58,41 @@ impl<U> Waiter<U> {
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Waiting<U> {
-    /// Each waiter, with the expiry time of its timer.
-    waiters: BTreeMap<RequestId, (Waiter<U>, Time)>,
-    keys: BTreeSet<(Bytes, RequestId)>,
+    waiters: BTreeMap<RequestId, Parked<U>>,
+    /// The waiters with missing writes, by their key.
+    by_key: BTreeSet<(Bytes, RequestId)>,
+    /// All other waiters. They wait until enough writes are stable for a token to fit.
     too_large: BTreeSet<RequestId>,
+    /// All waiters, by their `retry_at`.
     timers: BTreeSet<(Time, RequestId)>,
+}
+
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Parked<U> {
+    waiter: Waiter<U>,
+    /// The time of the next attempt, at the latest when the waiter expires.
+    retry_at: Time,
 }
 
 impl<U> Waiting<U> {
     pub(super) const fn new() -> Self {
         Self {
             waiters: BTreeMap::new(),
-            keys: BTreeSet::new(),
+            by_key: BTreeSet::new(),
             too_large: BTreeSet::new(),
             timers: BTreeSet::new(),
         }
     }
 
-    pub(super) fn insert(&mut self, waiter: Waiter<U>, timer: Time) {
+    pub(super) fn insert(&mut self, waiter: Waiter<U>, retry_at: Time) {
         let id = waiter.request.id;
         if waiter.missing.is_empty() {
             self.too_large.insert(id);
         } else {
-            self.keys.insert((waiter.request.key.clone(), id));
+            self.by_key.insert((waiter.request.key.clone(), id));
         }
-        self.timers.insert((timer, id));
-        self.waiters.insert(id, (waiter, timer));
+        self.timers.insert((retry_at, id));
+        self.waiters.insert(id, Parked { waiter, retry_at });
         debug_assert_eq!(self.waiters.len(), self.timers.len(), "each waiter has one timer");
     }
 
@@ -83,10 +103,9 @@ impl<U> Waiting<U> {
         key: &Bytes,
         has_arrived: impl Fn(&Dot<NodeId>) -> bool,
     ) -> Vec<Waiter<U>> {
-        let range = (key.clone(), RequestId(0))..=(key.clone(), RequestId(u64::MAX));
         let mut ready = Vec::new();
-        for (_, id) in self.keys.range(range) {
-            if let Some((waiter, _)) = self.waiters.get_mut(id) {
+        for (_, id) in self.by_key.range(requests_of(key)) {
+            if let Some(Parked { waiter, .. }) = self.waiters.get_mut(id) {
                 waiter.missing.retain(|dot| !has_arrived(dot));
                 if waiter.missing.is_empty() {
                     ready.push(*id);
@@ -103,28 +122,32 @@ impl<U> Waiting<U> {
         mut is_ready: impl FnMut(&mut Waiter<U>) -> bool,
     ) -> Vec<Waiter<U>> {
         let mut ready = Vec::from_iter(self.too_large.iter().copied());
-        ready.retain(|id| self.waiters.get_mut(id).is_some_and(|(waiter, _)| is_ready(waiter)));
+        ready.retain(|id| {
+            self.waiters.get_mut(id).is_some_and(|parked| is_ready(&mut parked.waiter))
+        });
         ready.into_iter().filter_map(|id| self.remove(id)).collect()
     }
 
     /// Removes a waiter whose timer has expired.
     pub(super) fn pop_due(&mut self, now: Time) -> Option<Waiter<U>> {
-        let &(_, id) = self.timers.first().filter(|(timer, _)| *timer <= now)?;
-        self.remove(id)
+        let &(retry_at, id) = self.timers.first()?;
+        if retry_at <= now { self.remove(id) } else { None }
     }
 
     fn remove(&mut self, id: RequestId) -> Option<Waiter<U>> {
-        let (waiter, timer) = self.waiters.remove(&id)?;
-        self.keys.remove(&(waiter.request.key.clone(), id));
+        let Parked { waiter, retry_at } = self.waiters.remove(&id)?;
+        self.by_key.remove(&(waiter.request.key.clone(), id));
         self.too_large.remove(&id);
-        self.timers.remove(&(timer, id));
+        self.timers.remove(&(retry_at, id));
         Some(waiter)
     }
 
     /// The earliest write of a key by each node that a request waits for.
     pub(super) fn missing(&self, key: &Bytes) -> Vec<Dot<NodeId>> {
-        let range = (key.clone(), RequestId(0))..=(key.clone(), RequestId(u64::MAX));
-        let dots = self.keys.range(range).flat_map(|(_, id)| &self.waiters[id].0.missing);
+        let dots = self
+            .by_key
+            .range(requests_of(key))
+            .flat_map(|(_, id)| &self.waiters[id].waiter.missing);
         let mut missing: Vec<_> = dots.copied().collect();
         missing.sort_unstable_by_key(|dot| (dot.actor, dot.number()));
         missing.dedup_by_key(|dot| dot.actor);
@@ -140,6 +163,11 @@ impl<U> Waiting<U> {
     }
 
     pub(super) fn next_timer(&self) -> Option<Time> {
-        self.timers.first().map(|(timer, _)| *timer)
+        self.timers.first().map(|(retry_at, _)| *retry_at)
     }
+}
+
+/// The entries of [`Waiting::by_key`] for one key.
+fn requests_of(key: &Bytes) -> RangeInclusive<(Bytes, RequestId)> {
+    (key.clone(), RequestId(0))..=(key.clone(), RequestId(u64::MAX))
 }
