@@ -1,13 +1,18 @@
 //! Benchmarks of history checkers: CPU time and peak memory, with one process per measurement.
 
 mod child;
-pub use child::{Answer, Done, ask};
+pub use child::{Done, Outcome, ask};
 
-mod page;
-pub use page::Page;
+mod printer;
+pub use printer::Printer;
+
+mod row;
 
 mod table;
-pub use table::{Bar, Work, works};
+pub use table::{Case, cases};
+
+mod targets;
+pub use targets::Targets;
 
 mod input;
 pub use input::prepare;
@@ -19,6 +24,9 @@ mod porcupine;
 
 #[cfg(feature = "peers")]
 mod todc;
+
+#[doc(hidden)]
+pub use self::{Case as Work, Outcome as Answer, Printer as Page, Targets as Bar, cases as works};
 
 use crate::Error;
 use std::path::Path;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use benches::consistency::{Answer, Page, Work, ask, prepare, run, works};
+use benches::consistency::{Case, Outcome, Printer, ask, cases, prepare, run};
 use benches::{Error, Options, ended};
 use clap::Parser;
 
@@ -69,13 +69,14 @@ fn run_child(case: &str, contender: &str, command: &Command) -> Result<(), Error
 
 fn compare(command: &Command) -> Result<(), Error> {
     let options = command.options;
-    let mut page = Page::new(options.json);
-    page.prose(METHOD)?;
+    let mut printer = Printer::new(options.json);
+    printer.prose(METHOD)?;
     if cfg!(not(feature = "peers")) {
-        page.prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;
+        printer
+            .prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;
     }
 
-    let names: Vec<&str> = works().iter().map(|case| case.name).collect();
+    let names: Vec<&str> = cases().iter().map(|case| case.name).collect();
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
             contender: "the benchmark",
@@ -84,13 +85,13 @@ fn compare(command: &Command) -> Result<(), Error> {
     }
 
     let timeout = Duration::from_secs(command.timeout_s);
-    for case in works() {
+    for case in cases() {
         let is_named = command.only.as_deref() == Some(case.name);
         if command.only.is_some() && !is_named || options.quick && !case.is_quick && !is_named {
             continue;
         }
         if case.is_real && command.histories.is_none() {
-            page.prose(&format!(
+            printer.prose(&format!(
                 "\n{}: SKIPPED, the recorded histories are missing (--histories DIR)",
                 case.name
             ))?;
@@ -107,16 +108,16 @@ fn compare(command: &Command) -> Result<(), Error> {
             // A leftover temporary file is harmless.
             drop(std::fs::remove_file(file));
         }
-        page.work(&case, &results?)?;
+        printer.work(&case, &results?)?;
     }
-    page.end()
+    printer.end()
 }
 
 /// A contender's name, and its results in all rounds.
-type Results = (&'static str, Vec<Answer>);
+type Results = (&'static str, Vec<Outcome>);
 
 fn measure_rounds(
-    case: &Work,
+    case: &Case,
     input: Option<&Path>,
     rounds: usize,
     timeout: Duration,

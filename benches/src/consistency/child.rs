@@ -34,7 +34,7 @@ impl Done {
 
 /// The outcome of a child process.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum Outcome {
     /// The child completed.
     Done(Done),
     /// The child was killed after this many seconds of wall-clock time.
@@ -53,7 +53,7 @@ pub fn ask(
     contender: &str,
     input: Option<&Path>,
     timeout: Duration,
-) -> Result<Answer, Error> {
+) -> Result<Outcome, Error> {
     let failed = |why: String| Error::Child { program: format!("{contender} on {work}"), why };
     let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
     let mut command = Command::new(program);
@@ -69,15 +69,15 @@ pub fn ask(
         .map_err(|error| failed(error.to_string()))?;
 
     let Some(output) = wait(child, timeout).map_err(|error| failed(error.to_string()))? else {
-        return Ok(Answer::GivenUp(timeout.as_secs()));
+        return Ok(Outcome::GivenUp(timeout.as_secs()));
     };
     if !output.status.success() {
         let text = String::from_utf8_lossy(&output.stderr);
         let last = text.trim().lines().last().unwrap_or_default();
-        return Ok(Answer::Failed(format!("failed ({}): {last}", output.status)));
+        return Ok(Outcome::Failed(format!("failed ({}): {last}", output.status)));
     }
     serde_json::from_slice(&output.stdout)
-        .map(Answer::Done)
+        .map(Outcome::Done)
         .map_err(|error| failed(error.to_string()))
 }
 

@@ -1,5 +1,7 @@
 //! The measured cases, and the project's targets for them.
 
+use super::Targets;
+
 /// The name of our contender.
 pub(super) const OURS: &str = "consistency";
 /// A Rust port of the Porcupine checker.
@@ -9,20 +11,9 @@ pub(super) const TODC: &str = "todc-utils 0.1.1";
 /// A JSON reader that builds a tree.
 pub(super) const SERDE_JSON: &str = "serde_json";
 
-/// The targets of a case; `None` sets no target.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Bar {
-    /// The maximum CPU time in seconds.
-    pub seconds_max: Option<f64>,
-    /// The maximum peak memory in MiB.
-    pub mebibytes_max: Option<f64>,
-    /// The minimum number of items (operations, transactions or bytes) per CPU-second.
-    pub rate_min: Option<f64>,
-}
-
 /// A benchmark case.
 #[derive(Clone, Copy, Debug)]
-pub struct Work {
+pub struct Case {
     /// Its name on the command line.
     pub name: &'static str,
     /// A description of the case.
@@ -30,7 +21,7 @@ pub struct Work {
     /// The unit in which the input is counted, such as "operation".
     pub item: &'static str,
     /// The project's target.
-    pub bar: Bar,
+    pub bar: Targets,
     /// The competitors that support this case.
     pub peers: &'static [&'static str],
     /// A result measured elsewhere, with its source. Empty if there is none.
@@ -43,7 +34,7 @@ pub struct Work {
     pub is_quick: bool,
 }
 
-impl Work {
+impl Case {
     /// Returns our name, and those of the competitors in this build.
     #[must_use]
     pub fn contenders(&self) -> Vec<&'static str> {
@@ -52,12 +43,12 @@ impl Work {
     }
 }
 
-const fn within(seconds: f64, mebibytes: f64) -> Bar {
-    Bar { seconds_max: Some(seconds), mebibytes_max: Some(mebibytes), rate_min: None }
+const fn within(seconds: f64, mebibytes: f64) -> Targets {
+    Targets { seconds_max: Some(seconds), mebibytes_max: Some(mebibytes), rate_min: None }
 }
 
-const fn work(name: &'static str, about: &'static str, bar: Bar) -> Work {
-    Work {
+const fn case(name: &'static str, about: &'static str, bar: Targets) -> Case {
+    Case {
         name,
         about,
         item: "operation",
@@ -76,106 +67,106 @@ const QUOTED_QUEUE: &str =
 
 /// Returns all cases in output order.
 #[must_use]
-pub fn works() -> Vec<Work> {
+pub fn cases() -> Vec<Case> {
     [searches(), fast_paths(), counters(), weaker_models(), transactions(), parsers()].concat()
 }
 
-fn searches() -> Vec<Work> {
-    let real = |work: Work| Work { peers: &[PORCUPINE], is_real: true, is_quick: true, ..work };
+fn searches() -> Vec<Case> {
+    let real = |base: Case| Case { peers: &[PORCUPINE], is_real: true, is_quick: true, ..base };
     vec![
-        real(Work {
+        real(Case {
             quoted: "quoted: porcupine (Go, 2026-06) 0.34 to 0.40 s",
-            ..work(
+            ..case(
                 "etcd",
                 "etcd_002 and etcd_007, compare-and-set registers, up to 20 concurrent operations",
-                Bar { seconds_max: Some(0.020), ..Bar::default() },
+                Targets { seconds_max: Some(0.020), ..Targets::default() },
             )
         }),
-        real(Work {
+        real(Case {
             quoted: "quoted: porcupine (Go) 2.9 s, 303 MB",
-            ..work("c10-ok", "a key-value log of 10 clients, not split by key", within(0.3, 50.0))
+            ..case("c10-ok", "a key-value log of 10 clients, not split by key", within(0.3, 50.0))
         }),
-        real(Work {
+        real(Case {
             quoted: "quoted: porcupine (Go) 3.3 s, 322 MB",
-            ..work("c10-bad", "like c10-ok, with a violation, not split by key", within(0.3, 50.0))
+            ..case("c10-bad", "like c10-ok, with a violation, not split by key", within(0.3, 50.0))
         }),
-        Work {
+        Case {
             peers: PEERS,
             is_quick: true,
             quoted: "quoted: porcupine (Go) 0.84 s, 720 MB",
-            ..work(
+            ..case(
                 "search-40k",
                 "a register, 40,000 operations, 5 clients, by the general search",
-                Bar { mebibytes_max: Some(30.0), ..Bar::default() },
+                Targets { mebibytes_max: Some(30.0), ..Targets::default() },
             )
         },
-        Work {
+        Case {
             peers: PEERS,
             is_quick: true,
             quoted: "quoted: porcupine (Go): no answer after 5.5 s CPU, 614 MB",
-            ..work("register-1k", "a register, 1,000 operations, 20 clients", Bar::default())
+            ..case("register-1k", "a register, 1,000 operations, 20 clients", Targets::default())
         },
     ]
 }
 
-fn fast_paths() -> Vec<Work> {
+fn fast_paths() -> Vec<Case> {
     let million = within(1.5, 250.0);
-    let queue = |work: Work| Work { quoted: QUOTED_QUEUE, ..work };
+    let queue = |base: Case| Case { quoted: QUOTED_QUEUE, ..base };
     vec![
-        Work {
+        Case {
             is_quick: true,
-            ..work("register-1m", "a register, 1,000,000 operations, 20 clients", million)
+            ..case("register-1m", "a register, 1,000,000 operations, 20 clients", million)
         },
-        work("set-1m", "a set, 1,000,000 operations, 20 clients", million),
-        queue(work("queue-1m", "a queue, 1,000,000 operations, 20 clients", million)),
-        work("stack-1m", "a stack, 1,000,000 operations, 20 clients", million),
-        work(
+        case("set-1m", "a set, 1,000,000 operations, 20 clients", million),
+        queue(case("queue-1m", "a queue, 1,000,000 operations, 20 clients", million)),
+        case("stack-1m", "a stack, 1,000,000 operations, 20 clients", million),
+        case(
             "priority-queue-1m",
             "a priority queue, 1,000,000 operations, 20 clients",
-            Bar::default(),
+            Targets::default(),
         ),
     ]
 }
 
-fn counters() -> Vec<Work> {
-    let second = Bar { seconds_max: Some(1.0), ..Bar::default() };
+fn counters() -> Vec<Case> {
+    let second = Targets { seconds_max: Some(1.0), ..Targets::default() };
     [
         ("counter-2k", "a counter, 2,000 operations, 30 clients, 2 % timeouts"),
         ("bank-2k", "a bank of 8 accounts, 2,000 operations, 30 clients, 2 % timeouts"),
     ]
-    .map(|(name, about)| Work { is_quick: true, ..work(name, about, second) })
+    .map(|(name, about)| Case { is_quick: true, ..case(name, about, second) })
     .into()
 }
 
-fn weaker_models() -> Vec<Work> {
-    let seconds = |max| Bar { seconds_max: Some(max), ..Bar::default() };
+fn weaker_models() -> Vec<Case> {
+    let seconds = |max| Targets { seconds_max: Some(max), ..Targets::default() };
     vec![
-        work(
+        case(
             "sequential-100k",
             "sequential consistency, 100,000 operations, 10 clients, 3 keys, reads up to 3 writes behind",
             seconds(5.0),
         ),
-        work(
+        case(
             "sequential-100k-bad",
             "like sequential-100k, with one much staler read near the end",
             seconds(5.0),
         ),
-        work(
+        case(
             "causal-10k-keys",
             "causal consistency, 1,000,000 operations, 1,000 sessions, 10,000 keys",
-            Bar::default(),
+            Targets::default(),
         ),
-        work(
+        case(
             "causal-10-keys",
             "the same check on 10 keys; it should take at most three times as long",
             seconds(15.0),
         ),
-        work(
+        case(
             "convergence-10k-keys",
             "causal convergence of the history on 10,000 keys",
-            Bar::default(),
+            Targets::default(),
         ),
-        work(
+        case(
             "convergence-10-keys",
             "the same check on 10 keys; it should take at most three times as long",
             seconds(15.0),
@@ -183,45 +174,49 @@ fn weaker_models() -> Vec<Work> {
     ]
 }
 
-fn transactions() -> Vec<Work> {
-    let events = |work: Work| Work { item: "step", is_prepared: true, ..work };
+fn transactions() -> Vec<Case> {
+    let events = |base: Case| Case { item: "step", is_prepared: true, ..base };
     vec![
-        events(Work {
+        events(Case {
             quoted: "quoted: AWDIT 0.77 s, 141 MB",
-            ..work(
+            ..case(
                 "read-committed",
                 "1,000,000 reads and writes, 200,000 transactions, 1,000 sessions, including file parsing",
                 within(0.8, 150.0),
             )
         }),
-        events(Work {
+        events(Case {
             quoted: "quoted: AWDIT 1.40 s, 235 MB",
-            ..work("read-atomic", "the same history size as read-committed", within(1.4, 150.0))
+            ..case("read-atomic", "the same history size as read-committed", within(1.4, 150.0))
         }),
-        events(Work {
+        events(Case {
             quoted: "quoted: AWDIT 14.3 s, 3.45 GB",
-            ..work("causal", "the same history size as read-committed", within(10.0, 350.0))
+            ..case("causal", "the same history size as read-committed", within(10.0, 350.0))
         }),
-        Work {
+        Case {
             item: "transaction",
             quoted: "quoted: Elle's authors, 100,000 to 160,000 transactions/s on several cores",
-            ..work(
+            ..case(
                 "list-append",
                 "list-append, 1,000,000 transactions, strict serializability",
-                Bar { mebibytes_max: Some(2_048.0), rate_min: Some(200_000.0), seconds_max: None },
+                Targets {
+                    mebibytes_max: Some(2_048.0),
+                    rate_min: Some(200_000.0),
+                    seconds_max: None,
+                },
             )
         },
     ]
 }
 
-fn parsers() -> Vec<Work> {
-    let reads = |name, about, rate| Work {
+fn parsers() -> Vec<Case> {
+    let reads = |name, about, rate| Case {
         item: "byte",
         is_quick: true,
-        ..work(name, about, Bar { rate_min: Some(rate), ..Bar::default() })
+        ..case(name, about, Targets { rate_min: Some(rate), ..Targets::default() })
     };
     vec![
-        Work {
+        Case {
             peers: &[SERDE_JSON],
             ..reads(
                 "read-json",
