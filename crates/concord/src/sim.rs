@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `list` | the protocols with their guarantees and checks |
-//! | `campaign`, `report` | runs of many seeds; their table and JSON |
+//! | `campaign`, `report` | runs of many seeds; their verdict, replay file and output |
 //! | `shard` | sharding and merging of campaigns |
 //! | `summary` | the short table that a campaign prints by default |
 //! | `weaken` | injected bugs |
