@@ -22,10 +22,19 @@ use super::wakeups::{Client, Wakeups};
 use super::watches::Watches;
 use super::{coverage, replies};
 
+/// The start of the reply to a script that exceeds the server's limits.
 const REJECTED: &[u8] = b"-ERR script refused";
 
+/// The version of RESP for replies that nobody reads.
+const RESP2: u8 = 2;
+
+/// The members of sorted sets that the generated commands use.
+const MEMBERS: [&str; 5] = ["0", "1", "2", "3", "4"];
+
 pub(super) struct Effects {
-    has_limit: bool,
+    /// Whether the servers have a memory limit, so that they may evict keys.
+    has_memory_limit: bool,
+    /// Whether the eviction policy may also evict keys without a deadline.
     evicts_any_key: bool,
     deadlines: Deadlines,
     watches: Watches,
@@ -39,14 +48,10 @@ pub(super) struct Effects {
     unchecked: KeySet,
 }
 
-fn contains(text: &[u8], part: &[u8]) -> bool {
-    text.windows(part.len()).any(|window| window == part)
-}
-
 impl Effects {
     pub(super) fn new(features: &Features) -> Self {
         Self {
-            has_limit: features.memory.is_some(),
+            has_memory_limit: features.memory.is_some(),
             evicts_any_key: features.evicts_any_key(),
             deadlines: Deadlines::new(features),
             watches: Watches::default(),
@@ -57,7 +62,8 @@ impl Effects {
         }
     }
 
-    /// Checks the entry that `after` has just applied. `woken` lists the clients that it woke.
+    /// Checks the entry that `after` has just applied. `woken` lists the clients that it woke, and
+    /// `before` builds the machine as it was before the entry.
     pub(super) fn check(
         &mut self,
         entry: &Entry<'_>,
@@ -105,7 +111,7 @@ impl Effects {
                 let detail = format!("removes {key}, which has no deadline");
                 return Err(entry.violation("eviction", &detail));
             }
-            if self.has_limit {
+            if self.has_memory_limit {
                 situations.add(coverage::EVICTION, 1);
                 situations.add(coverage::EVICTION_BESIDE_WRITE, named_before.contains(key).into());
             }
@@ -124,6 +130,7 @@ impl Effects {
         let Entry { calls, reply, .. } = *entry;
         situations.add(coverage::OUT_OF_MEMORY, reply.starts_with(b"-OOM").into());
         match calls.first().map_or(&b""[..], |call| call[0]) {
+            // A blocking pop has taken an element from the key that its reply names.
             b"AWAIT" if reply.starts_with(b"*") => {
                 if !entry.is_exact {
                     self.unchecked = self.unchecked.union(entry.named);
@@ -139,16 +146,14 @@ impl Effects {
             b"RETURN" | b"LPUSH" | b"RPUSH" | b"ZADD" if calls.len() == 1 => self
                 .check_return(entry, &before(), after, situations)
                 .map_err(|detail| entry.violation("return", &detail)),
-            b"EXEC" | b"EVAL" | b"FCALL" => {
-                let is_alone = calls[0][0] == b"EXEC" || calls.len() == 2;
-                let facts = (reply, is_alone, self.has_limit);
-                check_rejection(before, after, entry.command, facts, situations)
-                    .map_err(|detail| entry.violation("atomicity", &detail))
-            }
+            b"EXEC" | b"EVAL" | b"FCALL" => self
+                .check_rejection(entry, before, after, situations)
+                .map_err(|detail| entry.violation("atomicity", &detail)),
             _ => Ok(()),
         }
     }
 
+    /// Checks an entry that puts a popped element back: the rule `return`.
     fn check_return(
         &self,
         entry: &Entry<'_>,
@@ -157,72 +162,96 @@ impl Effects {
         situations: &mut Situations,
     ) -> Result<(), String> {
         for key in entry.named.iter() {
-            let (old, new) = (entry.before[key], entry.after[key]);
+            let old = entry.before[key];
+            let new = entry.after[key];
             let is_changed = new.exists() && old.revision != new.revision;
             situations.add(if is_changed { coverage::RETURNED } else { coverage::RETURN_VOID }, 1);
             if is_changed && self.deleted.contains(&key) && !self.unchecked.contains(key) {
                 return Err(format!("revives {key}, which was deleted after the pop"));
             }
 
-            for member in ["0", "1", "2", "3", "4"] {
-                let scores = [before, after].map(|it| read(it, &["ZSCORE", key.name(), member]));
-                let is_score =
-                    |reply: &Vec<u8>| reply.starts_with(b"$") && !replies::is_null(reply);
-                if scores.iter().all(is_score)
-                    && scores[0] != scores[1]
-                    && !old.expires_by(entry.time_ms)
-                {
-                    let [old, new] = scores.each_ref().map(|score| score.escape_ascii());
-                    return Err(format!("changes the score of {member} in {key}: {old} to {new}"));
-                }
+            // A key that has expired starts anew, so its scores may differ.
+            if !old.expires_by(entry.time_ms) {
+                check_scores(key, before, after)?;
             }
         }
         Ok(())
     }
+
+    /// Checks that a rejected script or transaction has no effect: the rule `atomicity`.
+    fn check_rejection(
+        &self,
+        entry: &Entry<'_>,
+        before: impl FnOnce() -> Machine,
+        after: &Machine,
+        situations: &mut Situations,
+    ) -> Result<(), String> {
+        let Entry { command, reply, .. } = *entry;
+
+        // A transaction that replies with an array has run, unless a watched key had changed.
+        let is_transaction = command.calls.iter().any(|call| call[0] == b"EXEC");
+        if is_transaction && reply.starts_with(b"*") {
+            situations.add(coverage::WATCH_FAILED, reply.starts_with(b"*-1").into());
+            return match contains(reply, REJECTED) {
+                true => Err("continues after a rejected script".to_owned()),
+                false => Ok(()),
+            };
+        }
+
+        let is_rejected = reply.starts_with(REJECTED) || reply.starts_with(b"-EXECABORT");
+        if !is_rejected || has_other_commands(entry) {
+            return Ok(());
+        }
+        situations.add(
+            if is_transaction { coverage::TRANSACTION_REJECTED } else { coverage::SCRIPT_REJECTED },
+            1,
+        );
+
+        // The expected state is that after a no-op: time still advances, and keys may be evicted.
+        let mut expected = before();
+        expected.apply(after.applied(), &preamble_only(command), None);
+
+        let is_evicted = self.has_memory_limit && after.keys_len() < expected.keys_len();
+        if expected == *after || is_evicted {
+            Ok(())
+        } else {
+            let difference = after.differences(&expected).join("; ");
+            Err(format!("is rejected, but changes the state: {difference}"))
+        }
+    }
 }
 
-/// Checks that a rejected script or transaction has no effect. `is_alone` means that no other
-/// command of the entry writes.
-fn check_rejection(
-    before: impl FnOnce() -> Machine,
-    after: &Machine,
-    command: &Command,
-    (reply, is_alone, has_limit): (&[u8], bool, bool),
-    situations: &mut Situations,
-) -> Result<(), String> {
-    let is_transaction = command.calls.iter().any(|call| call[0] == b"EXEC");
-    if is_transaction && reply.starts_with(b"*") {
-        situations.add(coverage::WATCH_FAILED, reply.starts_with(b"*-1").into());
-        return match contains(reply, REJECTED) {
-            true => Err("continues after a rejected script".to_owned()),
-            false => Ok(()),
-        };
+/// Checks that each member that the sorted set has both before and after keeps its score.
+fn check_scores(key: Key, before: &Machine, after: &Machine) -> Result<(), String> {
+    let is_score = |reply: &[u8]| reply.starts_with(b"$") && !replies::is_null(reply);
+    for member in MEMBERS {
+        let old = read(before, &["ZSCORE", key.name(), member]);
+        let new = read(after, &["ZSCORE", key.name(), member]);
+        if is_score(&old) && is_score(&new) && old != new {
+            let [old, new] = [old.escape_ascii(), new.escape_ascii()];
+            return Err(format!("changes the score of {member} in {key}: {old} to {new}"));
+        }
     }
+    Ok(())
+}
 
-    let is_rejected = reply.starts_with(REJECTED) || reply.starts_with(b"-EXECABORT");
-    if !is_rejected || !is_alone {
-        return Ok(());
-    }
-    situations.add(
-        if is_transaction { coverage::TRANSACTION_REJECTED } else { coverage::SCRIPT_REJECTED },
-        1,
-    );
+/// Whether an entry that begins with a script or a transaction may have further commands, which
+/// could write although the first is rejected.
+fn has_other_commands(entry: &Entry<'_>) -> bool {
+    // A client's request ends with its tag, which changes nothing. The calls after `EXEC` are the
+    // commands of that transaction.
+    let is_transaction = entry.calls[0][0] == b"EXEC";
+    let is_lone_script = matches!(entry.calls, [_script, _tag]);
+    !is_transaction && !is_lone_script
+}
 
-    // The expected state is that after a no-op: time still advances, and keys may be evicted.
+/// The entry's command without the client's calls: only its time and the leader's preamble.
+fn preamble_only(command: &Command) -> Command {
     let mut calls = CallsBuilder::default();
     command.calls.iter().take_while(|call| is_preamble(call)).for_each(|call| calls.push(call));
-    let mut expected = before();
-    expected.apply(
-        after.applied(),
-        &Command { time_ms: command.time_ms, calls: calls.finish(2) },
-        None,
-    );
+    Command { time_ms: command.time_ms, calls: calls.finish(RESP2) }
+}
 
-    let is_evicted = has_limit && after.keys_len() < expected.keys_len();
-    if expected == *after || is_evicted {
-        Ok(())
-    } else {
-        let difference = after.differences(&expected).join("; ");
-        Err(format!("is rejected, but changes the state: {difference}"))
-    }
+fn contains(text: &[u8], part: &[u8]) -> bool {
+    text.windows(part.len()).any(|window| window == part)
 }
