@@ -2,7 +2,10 @@
 //! ones.
 
 use crate::common::{ballot, majority, proposal};
-use paxos_core::invariants::{InvariantChecker, InvariantViolation, decided_is_durable};
+use paxos_core::invariants::{
+    InvariantChecker, InvariantViolation, agreement, decided_is_durable, nothing_forgotten,
+    one_value_a_ballot,
+};
 use paxos_core::{Config, Paxos, Proposer, Record};
 use transport::{NodeId, Recover, Stored, Token};
 
@@ -116,4 +119,62 @@ fn unproposed_value_violates_validity() {
     assert_eq!(violation, InvariantViolation::Validity { node });
     checker.propose(7);
     assert_eq!(checker.observe(&accepted(0, 1, 7)), Ok(()));
+}
+
+/// A checker that has seen nodes 0 and 1 choose 7 in ballot 2, and node 0 learn it.
+fn checker_after_decision() -> InvariantChecker<u64> {
+    let mut checker = InvariantChecker::new();
+    checker.propose(7);
+    checker.propose(8);
+    for node in [accepted(0, 2, 7), accepted(1, 2, 7), decided(0, 7)] {
+        checker.observe(&node).unwrap();
+    }
+    assert_eq!(checker.decided(), Some(&7));
+    checker
+}
+
+#[test]
+fn different_decisions_are_reported() {
+    let violation = Err(InvariantViolation::Agreement { first: NodeId(0), second: NodeId(2) });
+    assert_eq!(agreement(&[decided(0, 7), empty(1), decided(2, 8)]), violation);
+    assert_eq!(agreement(&[decided(0, 7), accepted(1, 1, 8), decided(2, 7)]), Ok(()));
+    assert_eq!(checker_after_decision().observe(&decided(2, 8)), violation);
+}
+
+#[test]
+fn two_values_of_one_ballot_are_reported() {
+    let violation = Err(InvariantViolation::SecondValue { ballot: ballot(2, 0) });
+    assert_eq!(one_value_a_ballot(&[accepted(0, 2, 7), empty(1), accepted(2, 2, 8)]), violation);
+    let distinct_ballots = [accepted(0, 2, 7), accepted(1, 2, 7), accepted(2, 1, 8)];
+    assert_eq!(one_value_a_ballot(&distinct_ballots), Ok(()));
+    assert_eq!(checker_after_decision().observe(&accepted(2, 2, 8)), violation);
+}
+
+#[test]
+fn regressed_state_is_reported() {
+    let changed = Err(InvariantViolation::DecisionChanged { node: NodeId(0) });
+    assert_eq!(checker_after_decision().observe(&empty(0)), changed);
+    assert_eq!(checker_after_decision().observe(&decided(0, 8)), changed);
+
+    let promised_only = recover(1, Some(Record::Promised(ballot(3, 0))));
+    for node in [accepted(1, 1, 7), promised_only] {
+        let verdict = checker_after_decision().observe(&node);
+        assert!(matches!(verdict, Err(InvariantViolation::WentBack { node: NodeId(1), .. })));
+    }
+}
+
+#[test]
+fn state_lost_in_recovery_is_reported() {
+    let promise = Record::Promised(ballot(2, 0));
+    let cases = [
+        (promise.clone(), empty(0)),
+        (Record::Accepted(proposal(2, 0, 7)), recover(0, Some(promise))),
+        (Record::Decided(7), accepted(0, 2, 7)),
+    ];
+    for (record, forgetful) in cases {
+        let records = [Stored { token: Token(1), record: record.clone() }];
+        let verdict = nothing_forgotten(&forgetful, &records);
+        assert!(matches!(verdict, Err(InvariantViolation::Forgot { .. })), "{record:?}");
+        assert_eq!(nothing_forgotten(&recover(0, Some(record)), &records), Ok(()));
+    }
 }

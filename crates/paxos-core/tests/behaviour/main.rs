@@ -15,3 +15,4 @@ mod rejoining;
 mod serde;
 mod slow_links;
 mod stored;
+mod timers;

@@ -493,3 +493,40 @@ fn checkpoints_bound_log_size() {
     assert_eq!(net.node(0).acceptor().promised(), Some(ballot(499, 1)));
     assert_eq!(net.node(0).acceptor().accepted(), Some(&proposal(1, 1, 7)));
 }
+
+#[test]
+fn delayed_acceptance_does_not_replace_newer_one() {
+    let mut learner = Learner::new();
+    assert!(!learner.on_accepted(NodeId(1), ballot(2, 0), &8, &majority(3)));
+    assert!(!learner.on_accepted(NodeId(1), ballot(1, 0), &7, &majority(3)));
+
+    assert!(learner.has_accepted(NodeId(1), ballot(1, 0)));
+    assert!(!learner.has_accepted(NodeId(1), ballot(3, 0)));
+    assert!(learner.on_accepted(NodeId(2), ballot(2, 0), &8, &majority(3)));
+}
+
+#[test]
+fn proposer_yields_to_higher_accept_request() {
+    let mut net = Net::new(3);
+    net.monitor.checker.propose(7);
+    net.propose(0);
+    net.inject(0, 1, Message::Accept(proposal(9, 1, 7)));
+    assert_eq!(net.node(0).phase(), Phase::BackingOff);
+}
+
+#[test]
+fn impossible_response_does_not_affect_ballot() {
+    let own = ballot(1, 0);
+    let responses = [
+        Message::Refused { ballot: own, promised: own },
+        Message::Refused { ballot: own, promised: ballot(2, 99) },
+        Message::Promise { ballot: own, accepted: Some(proposal(1, 0, 7)) },
+    ];
+    for response in responses {
+        let mut net = Net::new(3);
+        net.propose(0);
+        assert_eq!(net.node(0).ballot(), Some(own));
+        net.inject(0, 1, response.clone());
+        assert_eq!(net.node(0).phase(), Phase::Preparing, "{response:?}");
+    }
+}

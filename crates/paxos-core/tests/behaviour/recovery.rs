@@ -157,3 +157,9 @@ fn out_of_range_round_fails_recovery() {
         assert_eq!(recover(&[record]), Err(RecoverError::BeyondLastRound { ballot }));
     }
 }
+
+#[test]
+fn checkpoint_may_repeat_last_promise() {
+    let paxos = recover(&[promised(2, 1), state(2, 1, Some((2, 1, 7)))]).unwrap();
+    assert_eq!(paxos.acceptor().accepted(), Some(&proposal(2, 1, 7)));
+}

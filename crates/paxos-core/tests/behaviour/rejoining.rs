@@ -500,3 +500,17 @@ fn retransmitted_rejoins_do_not_preempt_ballot() {
     retransmit(&mut net);
     assert_eq!(net.node(0).phase(), Phase::Preparing);
 }
+
+/// Adopting such a promise would exhaust the node's ballots.
+#[test]
+fn state_beyond_last_round_does_not_complete_rejoin() {
+    let mut net = three_nodes();
+    net.lose_disk(0);
+    net.restart(0);
+    let [Message::Rejoin { number }] = net.take(0, 2)[..] else { panic!("one request") };
+    net.deliver_all();
+
+    let promised = Some(ballot(u64::MAX, 2));
+    net.inject(0, 2, Message::State { number, promised, accepted: None });
+    assert_eq!(net.node(0).phase(), Phase::Rejoining);
+}

@@ -282,3 +282,24 @@ fn round_trip_is_not_taken_for_slow_transfer() {
     net.run_for(Duration::from_millis(81));
     assert_eq!(net.running(LAST).unwrap().phase(), Phase::Decided);
 }
+
+#[test]
+fn second_offer_is_taken_if_first_source_crashes() {
+    let mut net = lagging(SLOW);
+    let sent_before = NODES.map(|id| net.sent_bytes_where(|from, _| from == id));
+    learn(&mut net, LAST);
+    net.run_for(Duration::from_millis(10));
+
+    let sent = |id: NodeId| net.sent_bytes_where(|from, _| from == id) - sent_before[id.0 as usize];
+    let source = NODES.into_iter().find(|&id| sent(id) >= VALUE_BYTES).unwrap();
+    net.stop(source);
+    assert_decides_within(&mut net, 10_000);
+}
+
+#[test]
+fn byte_strings_weigh_their_length() {
+    assert_eq!(vec![0_u8; 300].weight_bytes(), 300);
+    assert_eq!("x".repeat(300).weight_bytes(), 300);
+    assert_eq!(transport::Bytes::from(vec![0; 300]).weight_bytes(), 300);
+    assert_eq!([1_usize.weight_bytes(), 1_isize.weight_bytes()], [8, 8]);
+}
