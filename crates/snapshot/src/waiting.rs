@@ -148,4 +148,15 @@ mod tests {
         assert_eq!(waiting.take(Time::from_millis(9)), None);
         assert_eq!(waiting.take(Time::from_millis(10)), Some([1, 2].map(pending).into()));
     }
+
+    #[test]
+    fn backoff_expires_at_or_after_its_deadline() {
+        let due = Time::from_millis(10);
+        for (now, deadline) in [(9, Some(due)), (10, None), (11, None)] {
+            let mut waiting = Waiting::new(1);
+            waiting.retry([], due);
+            waiting.expire(Time::from_millis(now));
+            assert_eq!(waiting.deadline(), deadline, "at {now} ms");
+        }
+    }
 }

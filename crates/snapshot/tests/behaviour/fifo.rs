@@ -532,3 +532,49 @@ fn delivery_resumes_after_lost_hello() {
     sim.run(10_000);
     assert_eq!(sim.node(1).process().received, [(NodeId(0), 8)]);
 }
+
+/// A crash could otherwise reuse the number, and peers would take new frames for duplicates.
+#[test]
+fn incarnation_is_announced_after_it_is_durable() {
+    let node = Fifo::new(Messenger::default(), &fifo_configs(2, |_| {})[0]).expect("valid");
+    let mut endpoint = Endpoint { node, effects: Effects::new() };
+    assert_eq!(endpoint.step(0, Input::Start), [(FrameBody::Hello, Token(1))]);
+
+    let outdated = |known| {
+        let message = Frame { incarnation: 1, peer_incarnation: known, body: FrameBody::Outdated };
+        Input::Message { from: NodeId(1), message }
+    };
+    assert_eq!(endpoint.step(1, outdated(NUMBER_MAX)), [], "no later incarnation exists");
+    assert_eq!(endpoint.step(1, outdated(7)), [(FrameBody::Hello, Token(2))]);
+}
+
+#[test]
+fn messages_dropped_after_disk_loss_are_counted() {
+    let mut sim = Sim::<Fifo<Messenger>>::new(&fifo_configs(2, |_| {}), cut(10..1_000));
+    for number in [2, 6] {
+        sim.request_at(20, 0, (NodeId(1), number));
+    }
+    sim.run(20);
+
+    let (peer, body) = (NodeId(1), FrameBody::Outdated);
+    let message = Frame { incarnation: 1, peer_incarnation: NUMBER_MAX / 2, body };
+    sim.step(0, Input::Message { from: peer, message });
+    let ended = FifoEvent::SessionEnded { peer, end: SessionEnd::DiskLost, messages_dropped: 2 };
+    assert_eq!(sim.events, [(NodeId(0), ended)]);
+}
+
+#[test]
+fn no_event_is_emitted_unless_messages_are_at_risk() {
+    // The peer is unreachable, but nothing waits for it.
+    let mut idle = Sim::<Fifo<Messenger>>::new(&fifo_configs(2, |_| {}), cut(0..u64::MAX));
+    idle.run(100_000);
+    assert_eq!(idle.events, []);
+
+    // An empty queue takes a message that exceeds its byte limit.
+    let configs = fifo_configs(2, |config| config.unacknowledged_bytes_max = 1);
+    let mut small = Sim::<Fifo<Messenger>>::new(&configs, cut(0..0));
+    small.request_at(10, 0, (NodeId(1), 2));
+    small.run(1_000);
+    assert_eq!(small.events, []);
+    assert_eq!(small.node(1).process().received, [(NodeId(0), 2)]);
+}

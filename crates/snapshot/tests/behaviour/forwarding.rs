@@ -25,6 +25,7 @@ use transport::{
 };
 
 const ID: NodeId = NodeId(1);
+const DEADLINE: Time = Time::from_millis(5);
 
 /// The arguments and results of the calls that reached the inner process.
 #[derive(Default)]
@@ -57,7 +58,7 @@ impl Process for Probe {
     }
 
     fn deadline(&self) -> Option<Time> {
-        None
+        Some(DEADLINE)
     }
 
     fn fit(&mut self, limits: Limits<u8>) -> Result<(), LimitError> {
@@ -155,6 +156,7 @@ fn forwarded<W: Recover>(
     check("fit_messages", probe.0.message_limits.get().is_some_and(has_size));
 
     let wrapper = driver.process();
+    assert_eq!(wrapper.deadline(), Some(DEADLINE), "the inner timer would never fire");
     check("RULES", W::RULES == Probe::RULES);
     check("rules", wrapper.rules() == probe.rules());
     check("standing", wrapper.standing() == probe.standing());
@@ -211,4 +213,14 @@ fn every_wrapper_forwards_every_provided_item() {
     let config = |probe| groups::Config::new([(group, probe)]);
     let request = |request| groups::Request::Ask { group, request };
     assert_eq!(forwarded::<Groups<Probe>>(config, request), &all - &per_group.into());
+}
+
+#[test]
+fn traced_reserves_space_for_largest_timestamp() {
+    let probe = Probe::default();
+    let config = TracedConfig::new(ID, (0..100).map(NodeId), probe.clone());
+    Traced::<Probe>::recover(&config, vec![]).unwrap().fit(Limits::new(4_000)).unwrap();
+
+    // A counter of up to 2⁴⁸ takes nine bytes in bincode.
+    assert!(probe.0.limits.get().unwrap().bytes_max() <= 4_000 - 100 * 9);
 }

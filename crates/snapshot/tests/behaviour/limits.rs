@@ -165,13 +165,19 @@ fn channel_overflow_aborts_snapshot_and_frees_messages() {
 
 #[test]
 fn duplicate_request_id_is_rejected() {
-    let mut sim = Sim::<Node>::new(&mesh(2), in_order(1, 20));
-    sim.request_at(1, 0, take(1));
-    sim.request_at(1, 0, take(1));
+    // The first request is being served, and the second waits for the next snapshot.
+    let configs = configure(mesh(2), |config| config.recordings_max = 2);
+    let mut sim = Sim::<Node>::new(&configs, in_order(1, 20));
+    for id in [1, 2, 1, 2] {
+        sim.request_at(1, 0, take(id));
+    }
+    sim.run(1);
+    assert_eq!(sim.node(0).snapshots_pending(), 2);
+
     sim.run(1_000);
-    let rejected = (RequestId(1), false, AbortReason::RepeatedId);
-    assert_eq!(aborts(&sim), [rejected]);
-    assert_eq!(taken(&sim).len(), 1);
+    let rejected = |id| (RequestId(id), false, AbortReason::RepeatedId);
+    assert_eq!(aborts(&sim), [rejected(1), rejected(2)]);
+    assert_eq!(taken(&sim).len(), 2);
 }
 
 #[test]
@@ -221,6 +227,7 @@ fn invalid_configuration_is_rejected() {
             process, &config,
         )
         .is_err()
+            && config.check().is_err()
     };
 
     assert!(!rejected(first.clone()));

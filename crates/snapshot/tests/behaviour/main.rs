@@ -14,6 +14,7 @@ mod gossip;
 mod limits;
 mod links;
 mod loopback;
+mod markers;
 mod order;
 #[cfg(feature = "serde")]
 mod oversized;

@@ -125,3 +125,20 @@ fn limit_applies_inside_wrappers() {
     assert!(matches!(event, FifoEvent::SessionEnded { end: SessionEnd::TooLarge, .. }));
     assert!(largest_frame < report_bytes, "the network would drop a frame");
 }
+
+#[test]
+fn limit_covers_longer_sequence_numbers() {
+    let report_bytes = Pair::run(1 << 20).largest_frame;
+    let mut pair = Pair::<Node>::new(report_bytes, config);
+    for id in 0..300 {
+        let transfer = Transfer { id: RequestId(id), to: NODES[0], amount: 0 };
+        pair.nodes[1].request(SnapshotRequest::Process(transfer), Time::ZERO).unwrap();
+        pair.settle(Time::ZERO);
+    }
+    pair.nodes[0].request(SnapshotRequest::Take { id: RequestId(300) }, Time::ZERO).unwrap();
+    pair.settle(Time::ZERO);
+
+    let last = pair.events.last();
+    assert!(matches!(last, Some(FifoEvent::SessionEnded { end: SessionEnd::TooLarge, .. })));
+    assert!(pair.largest_frame <= report_bytes, "the network would drop a frame");
+}

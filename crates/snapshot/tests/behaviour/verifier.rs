@@ -187,3 +187,14 @@ fn partly_received_equal_messages_are_ambiguous() {
     let result = check("aa", 1, "aa", "");
     assert_eq!(result.map_err(|it| it.rule()), Err("no-orphan"));
 }
+
+#[test]
+fn steps_of_unknown_slot_are_reported() {
+    let node = NodeId(0);
+    let verdict = |counters: &[u64]| {
+        let clock = VectorClock::from_counters(counters).expect("valid counters");
+        verify_cut(&[node], &BTreeMap::from([(node, clock)]))
+    };
+    assert_eq!(verdict(&[2, 1]), Err(InvariantViolation::NoEvidence { node }));
+    assert_eq!(verdict(&[2, 0]), Ok(()));
+}
