@@ -21,9 +21,11 @@
 //!
 //! A node whose verdict is [`Verdict::Diverged`] hands its leadership over and withholds its
 //! snapshots. Unless it [only warns](Comparisons::only_warn), it is also *fenced*: it serves no
-//! client and wins no election, but still votes and replicates. The process
+//! client and wins no election, but still votes and replicates. If all voters have diverged, one
+//! may still lead, because a new comparison needs a leader. The process
 //! [stores](crate::Replica::store_divergence) that verdict and [recalls](Comparisons::recall) it
-//! after a restart, so only a later comparison clears it.
+//! after a restart, so only a later comparison clears it, unless the node restarts as the only
+//! voter.
 //!
 //! # Invariants
 //!

@@ -160,8 +160,8 @@ impl<M> Config<M> {
     /// also waits until the log has grown by the size of the last one, so that snapshots cost no
     /// more than the log.
     ///
-    /// A node with more than this left to apply accepts no further entries or requests until it has
-    /// caught up.
+    /// A node with more than this left to apply accepts no further commands from its leader, or
+    /// holds requests if it leads, until it is within the limit again.
     #[must_use]
     pub const fn snapshots(mut self, entries: u64, bytes: usize) -> Self {
         self.snapshot_interval = LogSize { entries, bytes };

@@ -23,7 +23,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
 /// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot`, `STAGGERS_SNAPSHOTS` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
-/// | time of day | `clock`, `tolerates_clock` |
+/// | time of day | `clock`, `tolerates_clock`, `reads_without_clock` |
 /// | a state in memory that also persists itself | `applied`, `reached` |
 /// | a state larger than memory | `database` |
 /// | membership changes | `cluster_change`, `retire`, `is_retired`, `records_address`, `has_diverged` |
@@ -252,7 +252,9 @@ pub trait Machine: Sized {
         false
     }
 
-    /// Whether the state of a node is known to be wrong. It is never chosen as the next leader.
+    /// Whether the state of a node is known to be wrong. `Replica::successor` skips it, and a
+    /// `ClusterChange::Transfer` that names it is rejected. This alone does not keep it from
+    /// winning an election: the fence in `comparison` does.
     fn has_diverged(&self, _node: NodeId) -> bool {
         false
     }

@@ -123,7 +123,9 @@ pub(crate) struct Attempt {
     /// The sender's incarnation: a random number chosen at each start.
     #[cfg_attr(feature = "serde", serde(rename = "life"))]
     pub(crate) incarnation: u64,
-    /// Counts the sender's requests to this leader: 1, 2, 3, …
+    /// Counts the sender's attempts: 1, 2, 3, … It restarts with each leader, term and incarnation.
+    /// The receiver does not wait for a missing number, and accepts it later if it still remembers
+    /// the gap: see `routes::copies`.
     pub(crate) number: u64,
     /// The sender's ID for the request.
     pub(crate) ticket: u64,
@@ -139,7 +141,8 @@ pub(crate) enum Resolution<R> {
     NotTaken,
     /// It may have been executed, or may still be.
     Unknown,
-    /// Not executed, for this reason, with the leader that was known.
+    /// Not executed, for the reason in the first field. The second is the leader that the
+    /// rejecting node knew, if any.
     Refused(Refusal, Option<NodeId>),
     /// The reply to a read cannot be sent, so the requesting node reads its own state instead.
     ReadLocally,
@@ -148,12 +151,14 @@ pub(crate) enum Resolution<R> {
 }
 
 impl<R> Resolution<R> {
-    /// Whether a retry is safe and may succeed, at this leader or the next one.
+    /// Whether a retry is safe and may succeed, at this leader or the next one. `is_read` is
+    /// `Machine::is_read`: whether the request is safe to repeat.
     pub(crate) fn may_repeat(&self, is_read: bool) -> bool {
         use raft_core::Refusal as Raft;
         match self {
             Self::Done(_) | Self::ReplyLost | Self::Refused(Refusal::TimedOut, _) => false,
-            // These rejections would only be repeated.
+            // The listed rejections would only be repeated. Any other is retried, even for a write,
+            // so a new one must also mean "not executed", as `raft_core::Event::Refused` requires.
             Self::Refused(Refusal::Raft(refusal), _) => !matches!(
                 refusal,
                 Raft::BadMembers

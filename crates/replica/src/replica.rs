@@ -9,7 +9,7 @@
 //!
 //! # State
 //!
-//! Each part of the state has a type with private fields, and a module that owns it:
+//! Each part of the state has a type, and a module that owns it:
 //!
 //! | subject | module, and its field if that has another name |
 //! |---|---|
@@ -92,7 +92,8 @@ use wall_clock::WallClocks;
 /// The reserved ID of the Raft request for a round of batched reads.
 const ROUND: RequestId = RequestId(u64::MAX);
 
-/// The reserved ID of the Raft requests for timers and wall clocks. Clients use lower IDs.
+/// The reserved ID of the Raft requests for timers and wall clocks. Tickets are lower: a
+/// replica without forwarding rejects a client's ID from this one on.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
 
 /// The IDs of the Raft requests for health checks and handovers. They are reserved only on a

@@ -37,7 +37,9 @@ pub enum Event<Q, R> {
         /// The machine's reply.
         reply: R,
     },
-    /// The request was rejected. It was not executed and never will be.
+    /// The request was rejected. It was not executed and never will be, with two exceptions: an
+    /// attempt of a request that is safe to repeat (`Machine::is_read`) may have been executed, and
+    /// an aborted leadership transfer may still change the leader.
     Refused {
         /// The rejected request.
         request: Request<Q>,
@@ -115,10 +117,12 @@ pub enum Refusal {
     /// Raft has rejected it.
     #[error(transparent)]
     Raft(raft_core::Refusal),
-    /// A request with this ID is already open. That one continues, and gets its own event.
+    /// A request with this ID is already open. That one continues, and gets its own event. A
+    /// reserved ID is rejected in the same way. Only a replica without forwarding checks IDs.
     #[error("this node already holds a request of this name")]
     RepeatedId,
-    /// No leader accepted it in time, or it was still blocked at the timeout.
+    /// No leader accepted it in time, it was still blocked at the timeout, or it is safe to repeat
+    /// and had no result by then.
     #[error("the request was not executed in time")]
     TimedOut,
 }

@@ -20,7 +20,7 @@
 //!
 //! A write goes to one leader at a time, and to the next only if it was certainly not executed. A
 //! read may be repeated, and with follower reads it is served here. `copies` handles duplicated
-//! messages. A [`Replica`] without forwarding rejects a request instead of parking it.
+//! messages. A [`Replica`] without forwarding reports a failure instead of retrying.
 //!
 //! # State
 //!

@@ -12,7 +12,7 @@
 //!
 //! Builds without versions ignore the reports of step 1, and their snapshots drop them, so only the
 //! entry of step 2 counts. A report from an earlier term may come from a node that has since been
-//! downgraded.
+//! downgraded. Only a `Routed` node takes steps 1 and 2.
 //!
 //! # State
 //!

@@ -8,12 +8,12 @@
 //! # Invariants
 //!
 //! - **Each voter is tried at most once per round.** If all disks are full, the leader stays.
-//! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a leader
-//!   that still serves reads, and elect none. An idle voter's log may be blocked unnoticed, so if the
-//!   election needs a third node, the round begins with a no-op entry.
-//! - **While it rewrites its log, a leader makes offers only for a client that wants to write.** It could
-//!   not store the next term, and would lose its own reads and backups. If writes arrive through
-//!   other nodes and commit without it, Raft makes it step down.
+//! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a
+//!   leader that still serves reads, and elect none. An idle voter's log may be blocked unnoticed,
+//!   so if the election needs a third node, the round begins with a no-op entry.
+//! - **While it rewrites its log, a leader makes offers only for a client that wants to write.** It
+//!   could not store the next term, and would lose its own reads and backups. If writes arrive
+//!   through other nodes and commit without it, Raft makes it step down.
 //!
 //! # State
 //!
@@ -165,8 +165,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.full_disk.round = Some(round);
     }
 
-    /// Whether the votes of this node and its successor are too few. `written` is this node's newest
-    /// record.
+    /// Whether the votes of this node and its successor are too few. `written` is this node's
+    /// newest record.
     fn needs_third_vote(&self, written: Token) -> bool {
         // Two votes suffice among at most three voters, but only if this node can store its own.
         let voter_count = self.raft.members().map_or(0, |members| members.voters().size());

@@ -49,6 +49,10 @@ const DOWNTIME_MAX: Duration = Duration::from_secs(10);
 
 /// Whether a node should get clients, and whether a rolling restart may stop the next node.
 ///
+/// If several reasons apply, a node reports the first of `NotMember`, `DiskStalled`, `NoLeader`,
+/// `Learner`, `CatchingUp` and `Diverged`, and `with_disk` replaces any of them with `DiskFull`.
+/// So another value does not rule out a divergence: `Machine::has_diverged` reports that.
+///
 /// ```
 /// use replica::Readiness;
 /// assert_eq!(Readiness::Ready.with_disk(true).to_string(), "the disk is full");
@@ -83,11 +87,12 @@ pub(super) struct Health {
     check: Option<Check>,
     /// The earliest time for the next check.
     next_check: Time,
-    /// Whether the node is current: see the table above. It implies `has_caught_up`.
+    /// Whether the node is current: see the table above. It implies `has_caught_up`, so the two
+    /// form three states: never caught up, current, and caught up earlier but not current.
     is_current: bool,
     /// Whether any check has succeeded since startup, however late. It is never cleared.
     has_caught_up: bool,
-    /// Whether Raft considered the disk stalled in the last step.
+    /// Whether Raft considered the disk stalled in the last step. Independent of the checks.
     is_disk_stalled: bool,
     /// The newest term that was observed.
     term: Term,
@@ -178,7 +183,8 @@ impl Health {
 
 impl<M: Machine, W> Replica<M, W> {
     /// Whether this node can serve, and why not. O(members). Without
-    /// [`Config::track_health`](crate::Config::track_health) it never catches up.
+    /// [`Config::track_health`](crate::Config::track_health) it never catches up, nor does a
+    /// replica without forwarding.
     #[must_use]
     pub fn readiness(&self) -> Readiness {
         let health = self.health.as_deref();
@@ -249,7 +255,8 @@ impl<M: Machine, W> Replica<M, W> {
         let mut down = self.silent(DOWNTIME_MAX, now);
 
         // A wrapper's own version waits for every member. The machine's next version waits only for
-        // those that have not reported support.
+        // those that have not reported support. The wrapper's version has no number here: it is
+        // allowed once the machine's version in force is, hence `current` instead of `next`.
         let awaits_all = self.machine.awaits_all_members() && self.may_raise_version(current);
         if !awaits_all {
             let is_due = self.has_pending_version() && self.may_raise_version(next);

@@ -6,8 +6,9 @@
 //!
 //! # State
 //!
-//! Owns [`OpenRequests`], and changes nothing else. No other module can assign a stage, so the
-//! count of submitted requests and the set of blocked ones always match the stages.
+//! Owns [`OpenRequests`], and changes nothing else. Stages change only through the methods here.
+//! Until the node stops, the count of submitted requests and the set of blocked ones match the
+//! stages, provided that callers respect the stage that each method requires. That is not checked.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -36,7 +37,8 @@ pub(crate) struct Open<Q, R> {
     pub(crate) origin: Origin,
     /// The content of the request.
     pub(crate) ask: Q,
-    /// `None` on a replica without forwarding, which relies on Raft's timeout.
+    /// `None` on a replica without forwarding, which relies on Raft's timeout. A request that is
+    /// parked or blocked there has no timeout.
     pub(crate) deadline: Option<Deadline>,
     /// The retransmission timer, if the request is resent until a response arrives.
     pub(crate) resend: Option<Resend>,
@@ -46,7 +48,8 @@ pub(crate) struct Open<Q, R> {
 /// What an open request waits for.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Stage<R> {
-    /// To be planned or forwarded. Each sweep tries that again.
+    /// To be planned or forwarded. Each sweep tries that again. This includes the requests that
+    /// `requests` calls *held* and *probing*: the stage does not record the reason for the wait.
     Parked,
     /// The leader's response to this attempt.
     Forwarded(Attempt),
@@ -85,7 +88,8 @@ impl<Q, R> Open<Q, R> {
         Self { origin, ask, deadline, resend, stage: Stage::Parked }
     }
 
-    /// Records that this parked request was sent to the leader.
+    /// Records that this request was sent to the leader. It must be parked, because no count is
+    /// updated. The caller, `route`, gets only new requests and those that a sweep finds parked.
     pub(crate) fn mark_forwarded(&mut self, attempt: Attempt) {
         self.stage = Stage::Forwarded(attempt);
     }
@@ -99,6 +103,9 @@ impl<Q, R> Open<Q, R> {
 
     /// Takes the reply that the plan of a membership change or transfer has prepared. Call it when
     /// Raft has executed the request, which then completes like any write.
+    ///
+    /// The stage must be `Write` or `Settle`, as it is for every request that Raft executes: Raft
+    /// confirms reads with another event. It becomes `Write`, and so still counts as submitted.
     pub(super) fn take_planned_reply(&mut self) -> Option<R> {
         match mem::replace(&mut self.stage, Stage::Write) {
             Stage::Settle(reply) => Some(reply),
@@ -200,6 +207,7 @@ impl<Q, R> OpenRequests<Q, R> {
             return None;
         };
 
+        // No overflow: a client's ID becomes a ticket only if it is below the reserved `ALARM`.
         *cursor = ticket + 1;
         *replans_due -= 1;
         if *replans_due == 0 {
@@ -240,7 +248,10 @@ impl<Q, R> OpenRequests<Q, R> {
         self.by_ticket.len() >= self.requests_max
     }
 
-    /// Whether another request may be blocked.
+    /// Whether another request may be blocked by `Plan::Wait`.
+    ///
+    /// The table can exceed `requests_max`. A replica without forwarding checks `is_full`
+    /// only while it holds requests, and a node's own requests are admitted without that check.
     pub(super) fn may_block(&self) -> bool {
         self.blocked.tickets.len() < self.requests_max
     }

@@ -185,7 +185,8 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Whether this leader has applied no entry from after the latest long step.
+    /// Whether this leader has applied no entry from after the latest long step. This is unrelated
+    /// to a stalled disk.
     pub(super) fn is_stalled(&self) -> bool {
         self.pauses.leader.stalled_to.is_some_and(|index| self.applier.reached() < index)
     }

@@ -2,7 +2,8 @@
 //!
 //! Raft accepts any change, even one after which nothing can commit. So a change of voters first
 //! waits for a *probe*, which records the time and the commit index. A voter is *live* once it has
-//! responded after that time, and stores the log up to that index.
+//! responded after that time, and stores the log up to that index. Unlike the clock probes of
+//! `wall_clock`, this probe sends no message.
 //!
 //! | change | begins when | rejection if the probe times out |
 //! |---|---|---|

@@ -2,7 +2,7 @@
 //!
 //! | condition | calls |
 //! |---|---|
-//! | the node starts or stops | a durable `commit` |
+//! | the node starts with a state that is not empty, or stops between steps | a durable `commit` |
 //! | the step has applied entries | `commit` |
 //! | the log has grown by the snapshot interval | a durable `commit`; then Raft compacts the log |
 //! | a peer needs a snapshot | `open_view`, `read_view` for each part, `close_view` |

@@ -1,9 +1,12 @@
-//! Backpressure: a node accepts no new entries while its machine is far behind the commit index.
+//! Backpressure: a node accepts no new commands while its machine is far behind the commit index.
 //!
 //! | the machine | a follower | the leader |
 //! |---|---|---|
 //! | has more than a snapshot interval of committed entries to apply | treats the next append as a heartbeat, and drops later ones | holds requests |
 //! | has a snapshot to load | drops the parts of a newer one | |
+//!
+//! A membership entry (`AppendMembers`) is accepted even then, unless it would leave a gap in the
+//! log. It is a single entry without commands, so it gives the machine no command to apply.
 //!
 //! The sender retransmits anything that was dropped. So a slow follower lags behind the leader, a
 //! slow leader delays its clients, and neither fills its memory or its disk.

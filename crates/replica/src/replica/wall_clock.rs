@@ -1,7 +1,8 @@
 //! Wall clock agreement: selects the clock that corrects the log's wall clock ([`Machine::clock`]).
 //!
 //! A leader polls the voters' wall clocks at the start of its term, when its own clock jumps, and
-//! every ten seconds.
+//! every ten seconds. It polls again after a second if no clock has a majority, or to confirm that
+//! it is outvoted.
 //!
 //! | the poll shows | the leader | corrects the log by |
 //! |---|---|---|
@@ -40,7 +41,7 @@ const JUMP_THRESHOLD_MS: u64 = 250;
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 /// The interval at which a poll repeats its unanswered probes.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// How long an idle voter may take to respond.
+/// How long an idle voter may take to respond. Also the interval between unsettled polls.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval between polls, once the verdict is settled.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);

@@ -3,7 +3,8 @@
 //!
 //! A *long step* is one in which a node is busy, for example with a slow command. Timers do not run
 //! meanwhile: each remembers [`Replica::stalled`](crate::Replica::stalled), the total time of such
-//! steps, and is postponed by its increase.
+//! steps, and is postponed by its increase. For a deadline, that extension is limited to twice the
+//! step limit, and ends once the request waits for a former leader.
 //!
 //! # State
 //!
