@@ -11,10 +11,22 @@
 //! | running | maintains links to the peers that its process reports: `dialling` | [`Action::Exit`] or a stop, then [`close`](Lifecycle::close) |
 //!
 //! Without the third phase, a leader that was elected with a rolled-back peer could overwrite the
-//! last copy of the lost entries.
+//! last copy of the lost entries. It waits only for the first handshakes of outbound links, and
+//! only for peers that are known to have had records.
 //!
 //! The environment calls [`tick`](Lifecycle::tick) before every input, and drains
 //! [`next_action`](Lifecycle::next_action) after it.
+//!
+//! # Terms
+//!
+//! - The *process* is the protocol that the node runs. In `duplicates`, and wherever a *run ID*
+//!   identifies it, it is the operating system's process.
+//! - A *link* carries messages between two nodes, over one *connection* at a time. Other
+//!   connections carry the queries of `discovery`.
+//! - A *token* is the sequence number of a record in a node's write-ahead log. In `discovery`, it
+//!   is instead a random number that identifies a data directory.
+//! - A *verdict* is the stored cause of an exit (`files`), the result of a join request
+//!   (`admissions`), or that of the check for a second process (`duplicates`).
 
 mod claim;
 mod clocks;
@@ -120,7 +132,7 @@ pub struct Settings {
     pub supported_version: u32,
     /// See [`Config::cluster_id`](crate::Config::cluster_id).
     pub cluster_id: Option<NonZeroU64>,
-    /// See [`Config::origin`](crate::Config::origin).
+    /// See [`Config::origin`](crate::Config::origin). It is 0 if none is configured.
     pub origin: u64,
     /// See [`Config::advertise`](crate::Config::advertise).
     pub address: Option<String>,
@@ -128,7 +140,7 @@ pub struct Settings {
     pub peers: Vec<(NodeId, String)>,
 }
 
-/// A connection, inbound or outbound. A process never uses an ID twice.
+/// A connection, inbound or outbound. A `Lifecycle` never uses an ID twice.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct ConnectionId(pub u64);
 

@@ -1,9 +1,10 @@
 //! Clock offsets: how far each peer's wall clock is from this node's.
 //!
 //! A heartbeat carries its send time, so a delay looks like a clock that is behind. Three rules
-//! filter out delays:
+//! limit the effect of delays:
 //!
-//! - The estimate is the smallest offset among the last three samples.
+//! - The estimate is the offset nearest zero among the last three samples. One delayed heartbeat
+//!   thus cannot enlarge it, but can make a clock that is ahead look closer than it is.
 //! - Heartbeats that arrive in a burst were queued, for example while this node was paused. Only
 //!   the last one is kept as a sample.
 //! - Heartbeats that were queued behind a long step are ignored.

@@ -20,6 +20,9 @@
 //! By rule 2, a member that has reported this can receive an ID only from this leader or a later
 //! one. A later leader needs the same report from this leader, which by then has either generated
 //! its ID or never will.
+//!
+//! The rules describe one cluster's agreement. A fork replaces the ID of a stopped node, and a node
+//! without an ID can also adopt an existing one that it expects: see `Identity::expected_cluster`.
 
 use std::num::NonZeroU64;
 

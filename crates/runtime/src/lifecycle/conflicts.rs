@@ -16,6 +16,8 @@
 //! | removed | was notified of its removal by a member whose commit index is at least its own, and never rejoins |
 //! | recovered | has excluded peers by forced recovery, and briefly waits for them before it serves clients |
 //!
+//! The first four are the variants of `Stage`. The last two are recorded in the file `identity`.
+//!
 //! | situation | node that exits |
 //! |---|---|
 //! | a new node, and a member whose membership does not include it | the new node: `Stranger` |
@@ -34,6 +36,9 @@
 //! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
 //! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
 //! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, both exit despite their quorums |
+//!
+//! The exit for an edited member list applies in all three cases of different clusters, and only if
+//! the other node has a quorum.
 //!
 //! Two nodes that report the same term and leader share one quorum. That quorum does not protect a
 //! peer whose data directory was replaced or rolled back, so the peer exits.
@@ -152,7 +157,7 @@ impl Pair {
         };
 
         let order = match (Evidence::of(&self.own), Evidence::of(&self.peer)) {
-            // Both sides have acknowledged writes, and no healthy quorum exits.
+            // Both sides may have acknowledged writes, and no healthy quorum exits.
             (Evidence::HasQuorum, Evidence::HasQuorum) => Ordering::Equal,
             // Both may have writes that the other one lacks, so only an operator can choose.
             (Evidence::RecoveredAndServed, Evidence::RecoveredAndServed) => {

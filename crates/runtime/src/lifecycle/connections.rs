@@ -2,7 +2,7 @@
 //!
 //! | state | waits for | next state |
 //! |---|---|---|
-//! | accepted | a greeting, or a query | replied, or closed after a response |
+//! | accepted | a greeting, or a query | replied, or closed after a rejection or a report |
 //! | replied | the peer's acceptance of this node | open |
 //! | dialling | the connection | greeted |
 //! | greeted | the peer's response | open |
@@ -10,7 +10,7 @@
 //! | open | messages and heartbeats | closed when the socket fails, or a heartbeat conflicts |
 //!
 //! All states except the last have a timeout. `handshake` implements the transitions of links, and
-//! `discovery` those of queries.
+//! `discovery` those of queries. Before link version 3, an inbound link skips *replied*.
 
 use std::time::Duration;
 
@@ -106,7 +106,8 @@ impl Lifecycle {
         self.add_connection(State::Accepted, HANDSHAKE_TIMEOUT)
     }
 
-    /// Restarts the timeout of a dial whose host name is still being resolved.
+    /// Postpones the deadline of a dial whose host name is still being resolved, so that at least
+    /// the shortest dial timeout remains. A later deadline stays. The connection must not be open.
     pub(crate) fn resolving(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.deadline = connection.deadline.max(Some(self.now + QUERY_DIAL_TIMEOUT));
@@ -135,6 +136,10 @@ impl Lifecycle {
 
     /// Handles received bytes other than process messages, and returns the number consumed. The
     /// remainder must be passed again when more data arrives.
+    ///
+    /// A step of the handshake takes effect only once all its frames have arrived. On an open
+    /// connection, `bytes` must end with a whole frame: otherwise the frames before the partial one
+    /// are handled, but not consumed. The runtime decodes such frames itself, and calls `unpack`.
     pub fn received(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
         let Some(connection) = self.connections.get(&id) else { return bytes.len() };
         if matches!(self.phase, Phase::Exited(_)) {
@@ -197,7 +202,8 @@ impl Lifecycle {
         }
     }
 
-    /// Handles a message header. Returns the sender, or `None` if the message must be dropped.
+    /// Handles the header of a message, which is its sender's newest durable token. Returns the
+    /// sender, or `None` if the message must be dropped.
     pub fn accept(&mut self, id: ConnectionId, header: u64) -> Option<NodeId> {
         let State::Open(session) = &self.connections.get(&id)?.state else { return None };
         if matches!(self.phase, Phase::Exited(_)) {
@@ -207,8 +213,8 @@ impl Lifecycle {
         let identity = self.identity.as_mut()?;
         identity.record_sender(session.peer);
 
-        // The header is the peer's newest durable token. A copy of its data directory from before
-        // this message is recognized by lacking that record.
+        // A copy of the peer's data directory from before the header's record is recognized by
+        // lacking that record.
         identity.ids.advance(session.peer, session.credentials.mark(header));
         Some(session.peer)
     }
@@ -281,7 +287,8 @@ impl Lifecycle {
         self.closed(id, reason);
     }
 
-    /// Closes a connection that belongs to no outbound link or query, and so needs no reason.
+    /// Closes a connection that belongs to no outbound link or query. Only those keep a reason, so
+    /// the empty one is never read.
     pub(super) fn discard_connection(&mut self, id: ConnectionId) {
         self.close_connection(id, "");
     }
@@ -338,7 +345,8 @@ impl Lifecycle {
                 _ => Parcel::Heartbeat(heartbeat),
             };
 
-            // With a very small message size limit, the heartbeat or the addresses are not sent.
+            // A frame above the message size limit is not sent. Any heartbeat fits a limit of 69
+            // bytes, and only then is the origin certain to precede the first message.
             let framing = self.format_of(version).framing();
             let mut bytes = Vec::new();
             let _ = framing.encode(&parcel, &mut bytes);

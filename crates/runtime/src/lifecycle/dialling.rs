@@ -7,8 +7,8 @@
 //! | a membership with this node | the members |
 //!
 //! A peer excluded by a forced recovery is still dialled, so that it learns of its exclusion.
-//! Addresses come from the bootstrap by name, the configuration or the log, in that order of
-//! priority.
+//! A configured address overrides the one in the log. In a bootstrap by name, once the process
+//! reports its peers, the node ignores both, and dials the members that the bootstrap knows.
 //!
 //! # Peers that have moved
 //!
@@ -21,12 +21,13 @@
 //! 2. the address at which the link was last up;
 //! 3. a listed address, or another peer's address, at which no link is up.
 //!
-//! For a peer that this node has never seen, it tries only the first kind.
-//! Such a peer must have a log and the same cluster ID.
+//! If this node has no storage ID for the peer, it does not try the third kind, and guesses only if
+//! it has a cluster ID. The node that is dialled rejects such a guess unless it has a log and the
+//! same cluster ID: see `check_guess` in `handshake`.
 //!
 //! Guesses are tried round-robin, so a wrong report cannot starve the others. The `handshake` makes
-//! a wrong guess harmless. An address in the log that the configuration overrides is never tried,
-//! because the log of a cloned cluster contains the original's addresses.
+//! a wrong guess harmless. An address in the log that the configuration overrides is not used as a
+//! guess, because the log of a cloned cluster contains the original's addresses.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -88,19 +89,21 @@ pub(super) struct Links {
 }
 
 /// The outbound link to one peer, which dials again whenever its connection ends.
+///
+/// While `is_opening` is set, `guess` is `None` and `state` is not `Up`. Afterwards, `guess` may be
+/// set in any state: it is the address of the next dial, of the handshake, or of the open link.
 #[derive(Clone, Debug)]
 pub(super) struct Link {
     peer: NodeId,
     /// The primary address.
     address: String,
-    /// The alternative address that is being dialled, or at which the link is up. `None` while the
-    /// link uses `address`.
+    /// The alternative address in use. `None` while the link uses `address`.
     guess: Option<String>,
     /// The guesses that have yet to be tried. They are distinct, and differ from `address`.
     guesses: VecDeque<String>,
     /// The guess at which the link was last up.
     last_good_guess: Option<String>,
-    /// When `address` is dialled again. A guess is tried during the backoff.
+    /// The earliest time at which `address` is dialled again. A guess in progress can delay that.
     address_due: Time,
     state: LinkState,
     /// Whether the link has neither been up nor failed yet. Messages are held meanwhile.
@@ -143,13 +146,17 @@ pub(super) enum Retry {
 
 impl Lifecycle {
     /// Adds a peer, or changes its configured address.
+    ///
+    /// In a bootstrap by name, this has no effect once the process reports its peers. Only the
+    /// bootstrap's addresses are then dialled.
     pub fn connect(&mut self, peer: NodeId, address: String) {
         self.links.configured.insert(peer, address);
         self.links.requested.insert(peer);
         self.reconcile_links();
     }
 
-    /// Removes the configured address of a peer.
+    /// Removes the configured address of a peer. A peer that the process reports as a member is
+    /// still dialled, if the log or the bootstrap by name has its address.
     pub fn disconnect(&mut self, peer: NodeId) {
         self.links.configured.remove(&peer);
         self.links.requested.remove(&peer);
@@ -246,7 +253,8 @@ impl Lifecycle {
 
     pub(super) fn dial_due_links(&mut self) {
         while let Some(peer) = self.links.next_due(self.now) {
-            // A guessed host that is down must not delay the next dial of the link's address.
+            // The primary address is not dialled until the guess has ended, even if its backoff is
+            // over. The shorter timeout limits that delay if the guessed host is down.
             let timeout =
                 if self.links.is_guessing(peer) { QUERY_DIAL_TIMEOUT } else { HANDSHAKE_TIMEOUT };
             let id = self.add_connection(State::Dialling(peer), timeout);
@@ -263,7 +271,8 @@ impl Lifecycle {
             return;
         };
 
-        // Without a known storage ID, only the report of a linked node justifies a guess.
+        // Without a known storage ID, only the report of a linked node justifies a guess, and the
+        // node that is dialled needs this node's cluster ID to accept it.
         let peer = self.links.links[index].peer;
         let is_known =
             self.identity.as_ref().is_some_and(|identity| identity.ids.storage_id(peer).is_some());

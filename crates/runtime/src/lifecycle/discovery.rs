@@ -9,8 +9,8 @@
 //! | is the leader | the address of a joining node, before each membership change |
 //!
 //! A connection carries one query and one report. The response is immediate: the leader queues a
-//! join request, and a later query fetches the verdict: see `admissions`. Reports and requests
-//! contain only durable state.
+//! join request, and a later query fetches the verdict: see `admissions`. A report is made from the
+//! durable state, and no round begins until a new stage is durable.
 //!
 //! An empty node listens for [`LISTEN_MIN`] before it or its peers create a cluster, and before it
 //! joins one with another list. A member with another list and the same cluster name only blocks

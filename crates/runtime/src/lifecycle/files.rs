@@ -33,7 +33,8 @@ pub enum File {
     Member,
     /// The storage IDs of the node and its peers, and the cluster ID.
     Identity,
-    /// The cause of an exit. The node does not restart until an operator deletes this file.
+    /// The cause of an exit. The node does not restart until an operator deletes this file, or a
+    /// fork or a forced recovery does.
     Verdict,
 }
 
@@ -166,7 +167,7 @@ impl Verdict {
         Self::parse(&bytes).map(Some).ok_or_else(|| File::Verdict.damaged())
     }
 
-    /// Writes the file, which blocks every later start.
+    /// Writes the file, which blocks every start until it is removed.
     pub(super) fn store(self, files: &mut dyn Files) -> io::Result<()> {
         let cause = match self {
             Self::RolledBack { peer, lost } => format!(

@@ -13,7 +13,8 @@
 //! dials without TLS.
 //!
 //! A node accepts all versions. If its own version is rejected, it dials again with the peer's
-//! version, which allows rolling upgrades.
+//! version, which allows rolling upgrades. Once a cluster version above 0 is in force, versions 1
+//! and 2 are neither accepted nor used, because they cannot report which ones a node supports.
 //!
 //! Up to version 3, each frame after the handshake is a message. Since version 4 it is an
 //! envelope (`Parcel`).

@@ -11,7 +11,8 @@
 //! | anything, while another process with its node ID is connected | the peer waits: see `duplicates` |
 //! | no introduction (link version 1) | accepted |
 //!
-//! `conflicts` decides which node exits. The *caller* is the node that has dialled.
+//! `conflicts` decides which node exits. The *caller* is the node that has dialled. If lost disks
+//! are allowed, a different storage ID, token or epoch is no conflict.
 //!
 //! # Invariants of cluster creation
 //!
@@ -21,6 +22,7 @@
 //! - **Nodes whose logs have different origins never connect.** Raft would treat their entries as
 //!   equal. The origin is durable before the log's first record. A node that starts from a snapshot
 //!   adopts the origin that the sender has reported ahead of that snapshot, if any.
+//!   An unknown origin matches any other, and none is reported before link version 5.
 //!
 //! | a new node | links with |
 //! |---|---|
@@ -336,7 +338,8 @@ impl Identity {
         (now < report.until).then_some(report)
     }
 
-    /// Checks a peer whose credentials are newer than `mark`, and remembers it if it passes.
+    /// Checks a peer, and remembers it if it passes. Its credentials prove a rollback only if they
+    /// were sent after this node learned of `mark`.
     pub(super) fn check_peer(
         &mut self,
         peer: NodeId,
@@ -373,8 +376,8 @@ impl Identity {
         Response::Welcome.into()
     }
 
-    /// The decision about a peer that does not pass the checks. Its credentials are newer than
-    /// `mark`.
+    /// The decision about a peer that does not pass the checks. `mark` is as in `check_peer`. The
+    /// response can be `Welcome`, if the caller is to decide instead.
     pub(super) fn find_rejection(
         &mut self,
         peer: NodeId,

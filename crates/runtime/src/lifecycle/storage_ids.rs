@@ -7,10 +7,12 @@
 //!
 //! | change | is durable |
 //! |---|---|
-//! | a new epoch, cluster version or exclusion | before the call returns |
+//! | the epoch of a start | before the call returns, unless the disk is full |
+//! | a cluster version | before the call returns |
+//! | an exclusion | before the forced recovery returns |
 //! | the storage ID of a new peer | before that peer is accepted |
 //! | the cluster ID | before it is reported |
-//! | a newer token of a peer | within a second, or when the node stops |
+//! | a newer token of a peer | with the next write (one a second), or when the node stops |
 
 mod file;
 
@@ -75,7 +77,7 @@ enum Peer {
     Excluded { storage_id: Option<u64>, exclusion: Exclusion },
 }
 
-/// Write progress. Each change to the content increments the revision.
+/// Write progress. A change that is to be stored later increments the revision.
 #[derive(Clone, Debug, Default)]
 struct Writes {
     /// The revision in memory. The content that was read at the start is revision 0.

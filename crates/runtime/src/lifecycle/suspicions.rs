@@ -1,8 +1,9 @@
 //! Suspicions: conflicts that a greeting has shown, and that a second greeting has to confirm.
 //!
-//! A greeting can be delayed for any time, and then looks like one from a rolled-back node. So no
-//! node exits because of it. The peer gets a nonce instead, and a greeting with that nonce was
-//! certainly sent after the suspicion arose.
+//! A greeting can be delayed for any time, and then looks like one from a rolled-back node. So a
+//! first greeting never makes its receiver exit, nor, since link version 6, its sender for a
+//! rollback. The peer gets a nonce instead, and a greeting with that nonce was certainly sent after
+//! the suspicion arose. Earlier link versions have no nonce, so any second greeting confirms it.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -32,7 +33,7 @@ struct Suspicion {
 }
 
 impl Suspicions {
-    /// Suspects a peer whose greeting was compared with `mark`.
+    /// Suspects a peer whose greeting was compared with `mark`. Does nothing if the table is full.
     pub(super) fn insert(&mut self, peer: NodeId, nonce: NonZeroU64, mark: Mark, now: Time) {
         if self.0.len() < PEERS_MAX {
             self.0.insert(peer, Suspicion { nonce, mark, until: now + CONFIRM_TIMEOUT });
@@ -40,7 +41,7 @@ impl Suspicions {
     }
 
     /// Ends the suspicion of a peer that has sent another greeting. Returns its mark if that
-    /// greeting is known to be newer than the suspicion.
+    /// greeting confirms the suspicion before it expires.
     pub(super) fn take_confirmed(
         &mut self,
         peer: NodeId,

@@ -48,7 +48,8 @@ struct Decided {
 }
 
 impl Admissions {
-    /// Queues a request unless it has succeeded, and returns its last verdict.
+    /// Returns the last verdict on a request. Also queues it, unless it has succeeded, its sender
+    /// has one queued already, or the queue is full.
     pub(super) fn submit(&mut self, request: Query) -> Option<Verdict> {
         let is_same = |other: &Query| other.token == request.token && other.stage == request.stage;
         let decided = self.decided.iter().find(|decided| is_same(&decided.request));
