@@ -73,9 +73,10 @@
 //!
 //! # Durability
 //!
-//! Every response and message waits for all earlier records. This includes reads, so no client or
-//! peer sees state that a crash can erase. A dot is therefore never reused: if a crash erases its
-//! record, nobody has seen it.
+//! Every response and message that shows the state of a key waits for all earlier changes to be
+//! durable. This includes reads, so no client or peer sees state that a crash can erase. A dot is
+//! therefore never reused: if a crash erases its record, nobody has seen it. Rejections do not
+//! wait.
 //!
 //! A node whose disk was *wiped* must return under a new ID in a new cluster, because peers still
 //! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives one
@@ -115,10 +116,10 @@
 //! Limits apply to local writes, because rejecting replicated ones would prevent convergence. All
 //! nodes must have the same limits.
 //!
-//! A node writes at most `keys_max` keys; a key counts once the node has assigned a dot for it. A
-//! local write leaves at most `siblings_max` siblings with `value_bytes_max` bytes in total. A
-//! replica can hold these amounts once per member, from which [`Config::frame_bytes_max`] and
-//! [`Config::record_bytes_max`] follow.
+//! A node writes at most `keys_max` keys; a key counts from the first dot that the node assigns for
+//! it until it is purged. A local write leaves at most `siblings_max` siblings with
+//! `value_bytes_max` bytes in total. A replica can hold these amounts once per member, from which
+//! [`Config::frame_bytes_max`] and [`Config::record_bytes_max`] follow.
 //!
 //! If the environment's message size limit is lower, [`Process::fit`](transport::Process::fit)
 //! lowers the page and write limits, so that a key with the siblings of all members fits into one
@@ -128,14 +129,15 @@
 //! # Trust
 //!
 //! Members are trusted, and clients are not. A context is accepted if its counters for other nodes
-//! are known or at most 2⁶², and its counter for this node does not exceed the node's last write. A
-//! forged context can discard writes of its key, including future ones, but has no other effect.
-//! Counters go up to 2⁶³, so no context can exhaust one. Every replica accepts such counters from a
-//! member, so replicas still converge.
+//! are known or at most 2⁶², and its counter for this node does not exceed the node's last write of
+//! the key, or of any purged key. A forged context can discard writes of its key, including future
+//! ones, but has no other effect. Counters go up to 2⁶³, so no context can exhaust one. Every
+//! replica accepts such counters from a member, so replicas still converge.
 //!
 //! # Invariants
 //!
-//! - `monotone-clock`: a key's version vector never decreases on a replica.
+//! - `monotone-clock`: a key's version vector never decreases on a replica, except that a purge
+//!   removes a tombstone, and a crash erases what was not durable.
 //! - `one-value-a-dot`: a dot identifies the same value on all replicas.
 //! - `no-resurrection`: a value that a replica has removed never reappears there.
 //! - `nothing-dropped`: a value is removed only if the context of a put or delete covers it.

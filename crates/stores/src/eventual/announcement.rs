@@ -26,8 +26,8 @@ use crate::flow::transmission_ns;
 const UNIT_BYTES: usize = 16 << 10;
 
 impl EventualStore {
-    /// Announces a page that may take a good part of its receiver's timeout, which is at least one
-    /// exchange interval.
+    /// Announces a page that may take more than a quarter of the exchange interval, which is its
+    /// receiver's shortest timeout. A page smaller than one unit gets no announcement.
     pub(super) fn announce_page(&self, to: NodeId, page: &Page, cx: &mut Context<'_, Self>) {
         let is_slow = transmission_ns(page.bytes()) > self.config.exchange_interval_ns / 4;
         if is_slow {

@@ -25,7 +25,8 @@ impl EventualStore {
         });
     }
 
-    /// Opens an exchange if the timer has expired: sends the sum of all keys to a random peer.
+    /// Opens an exchange if the timer has expired: sends the sum of all keys to a random peer. A
+    /// replica that has a partner, or has suspended anti-entropy, only restarts the timer.
     pub(super) fn exchange_if_due(&mut self, cx: &mut Context<'_, Self>) {
         if self.exchange_at.is_none_or(|due| cx.now() < due) {
             return;

@@ -10,8 +10,9 @@ use super::versions::is_zero;
 /// with its next write of that key.
 ///
 /// A context is rejected for any other key, because counters of different keys are unrelated, and
-/// it could cover future writes. Otherwise contexts are trusted. A forged one can discard writes of
-/// its key, including future ones, but cannot prevent convergence or exhaust a counter.
+/// it could cover future writes. The store cannot verify that a context is authentic. A forged one
+/// can discard writes of its key, including future ones, but cannot prevent convergence or exhaust
+/// a counter.
 ///
 /// The [`Default`] context is empty and valid for every key. A write with it replaces nothing.
 ///

@@ -1,4 +1,6 @@
-//! The tombstones that this replica has just purged, and must not take back from a slower member.
+//! The tombstones that this replica has just purged, and does not take back from a slower member.
+//!
+//! To *drop* a key is to remove its tombstone in a purge, which loses no data.
 //!
 //! The end of a purge reaches the members at different times. Meanwhile, anti-entropy would return
 //! the tombstones to those that have dropped them, and would do so again in every later purge.
@@ -19,7 +21,8 @@ use transport::{Bytes, Time};
 
 use super::{KeyVersions, Versions};
 
-/// The delay after which the end of a purge counts as lost.
+/// The delay after which the end of a purge counts as lost. The exchange timer checks it, so the
+/// tombstones are ignored until that timer next expires.
 const RETENTION_NS: u64 = 60_000_000_000;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -12,11 +12,12 @@
 //! | the keys of a range | different keys or versions | the versions of those keys, and a request for the peer's |
 //!
 //! A response has at most [`PARTS_MAX`] + 1 parts, about [`KEYS_LISTED_MAX`] listed keys, and
-//! [`PAGES_MAX`] pages of versions, whose total size is at most that of [`PAGES_BYTES_MAX`] full
-//! pages. Its last part is the sum of the remaining range, and the peer's reply to that part
-//! requests the next pages. So at most two responses are in flight. The first part always makes
-//! progress, so the exchange terminates. A response that exceeds the environment's size limit is
-//! truncated in the same way, by `truncation.rs`.
+//! [`PAGES_MAX`] pages of versions, none of which begins beyond the size of [`PAGES_BYTES_MAX`]
+//! full pages. If it is cut short, its last part is the sum of the remaining range, and the peer's
+//! reply to that part requests the next pages. So at most two responses are in flight. The first
+//! part always makes progress, so the exchange terminates unless writes keep changing the keys. A
+//! response that exceeds the environment's size limit is truncated in the same way, by
+//! `truncation.rs`.
 //!
 //! Traffic is O(difference · log keys). Work is O(log keys) for each part and each key of a
 //! response.
@@ -46,7 +47,7 @@ const PARTS_MAX: usize = 64;
 
 /// The maximum number of pages of versions per response, and so per round trip.
 const PAGES_MAX: usize = 32;
-/// The maximum total size of these pages, in full pages.
+/// The total size, in full pages, from which no further page is begun. The last page may exceed it.
 const PAGES_BYTES_MAX: usize = 4;
 
 /// The response to a comparison.

@@ -29,7 +29,12 @@ pub(super) fn of(key: &[u8], versions: &Versions) -> u64 {
     mixer.0
 }
 
-/// The fingerprint of a comparison. O(bytes).
+/// The fingerprint of a well-formed comparison, with which `partner.rs` detects a duplicate. It is
+/// never sent or stored. O(bytes).
+///
+/// An unbounded end hashes like an empty one, which no well-formed range has. Without a variant tag
+/// or key count, different comparisons can still give the same input. A collision only delays
+/// repair: the comparison is ignored, the partner times out, and a new exchange begins.
 pub(super) fn of_parts(parts: &[Part]) -> u64 {
     let mut mixer = Mixer(0);
     for Part { span, content } in parts {
@@ -60,7 +65,9 @@ pub(super) fn of_bytes(bytes: &[u8]) -> u64 {
 struct Mixer(u64);
 
 impl Mixer {
-    /// One round of SplitMix64 (Steele, Lea and Flood 2014).
+    /// Mixes in a number: a round of SplitMix64 (Steele, Lea and Flood 2014) with the number XORed
+    /// in, plus the old state rotated by 23 bits. That last term is not part of SplitMix64, but
+    /// every fingerprint depends on it.
     const fn number(&mut self, number: u64) {
         let mut word = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15) ^ number;
         word = (word ^ (word >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

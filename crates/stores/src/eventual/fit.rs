@@ -87,7 +87,8 @@ impl Config {
         config
     }
 
-    /// The name of a limit that the application has set, and that `fitted` has lowered.
+    /// The name of a limit that the application has set, and that `fitted` has lowered. A limit
+    /// counts as set if it differs from its default.
     fn overridden_in(&self, fitted: &Self) -> Option<&'static str> {
         let mut defaults = Self::new(self.id(), [self.id()]).ok()?;
         defaults.values = self.values;

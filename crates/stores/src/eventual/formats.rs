@@ -20,7 +20,8 @@ pub(super) fn needs_upgrade(value: &[u8]) -> bool {
     value.starts_with(&EXTENDED_PREFIX) || value.starts_with(&DELETED_PREFIX)
 }
 
-/// Whether the key has been written, and all its siblings are deleted values.
+/// Whether the key has been written, and all its siblings are deleted values. This includes a
+/// tombstone, which has none.
 pub(super) fn is_deleted(versions: &Versions) -> bool {
     !versions.is_unwritten() && versions.values().all(|value| value.starts_with(&DELETED_PREFIX))
 }

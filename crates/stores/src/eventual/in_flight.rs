@@ -11,8 +11,8 @@
 //! | in flight | the peer replies to a later probe | settled: it has arrived, or is lost |
 //! | in flight | the slowest supported link would have carried everything | settled |
 //!
-//! A probe precedes each comparison while anything is in flight. Its reply then precedes the
-//! peer's response, so the same exchange repairs every earlier loss.
+//! A probe precedes each comparison while anything is in flight. Its reply then precedes the peer's
+//! response, unless it is lost or reordered, so the same exchange can repair earlier losses.
 //!
 //! Traffic that the slowest link carries without a backlog is not tracked, and needs no probes.
 //! Neither is anything beyond [`ITEMS_MAX`].
@@ -116,6 +116,7 @@ impl InFlight {
         }
     }
 
+    /// Whether the item is in flight to `peer`, which must be another member.
     pub(super) fn contains(&self, peer: NodeId, item: &Item, now: Time) -> bool {
         let link = &self.links[&peer];
         now < link.idle_at && link.items.contains_key(item)

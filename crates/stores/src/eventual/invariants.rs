@@ -1,7 +1,8 @@
 //! The invariants of the eventual store, as checks for simulation and tests.
 //!
 //! An [`InvariantChecker`] records client requests and responses, and checks a replica after each
-//! step. [`converged`] checks a single global state.
+//! step. [`converged`] checks a single global state. Both are for stores of opaque values: they do
+//! not recognize the purge of a CRDT store's deleted value.
 //!
 //! ```
 //! use stores::eventual::invariants::{InvariantChecker, converged};
@@ -28,6 +29,7 @@ use transport::{Bytes, NodeId};
 use self::history::KeyHistory;
 use super::{Event, EventualStore, Request, Versions};
 
+// The names of earlier releases, so that code that uses them still compiles.
 #[doc(hidden)]
 pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
 
@@ -63,7 +65,8 @@ pub enum InvariantViolation {
         /// The write that reappeared.
         dot: Dot<usize>,
     },
-    /// A replica removed a value that no put or delete had replaced.
+    /// A replica removed a value that no put or delete had replaced. This is data loss, and
+    /// unrelated to the tombstones that a purge drops.
     #[error("{node} lost write {dot} of {}, which no request had replaced", .key.escape_ascii())]
     Dropped {
         /// The replica.
@@ -139,8 +142,11 @@ impl InvariantViolation {
     }
 }
 
-/// Checks that all replicas have the same keys and versions, ignoring tombstones that only some
-/// have purged. O(keys · replicas).
+/// Checks that all replicas have the same keys and versions, except purged tombstones. It takes
+/// O(keys · replicas) time.
+///
+/// Once a replica has purged any key, every tombstone that it lacks counts as purged, even one that
+/// never reached it.
 ///
 /// # Errors
 ///
@@ -177,6 +183,10 @@ pub fn converged<'a>(
 }
 
 /// Whether `replica` may lack these versions of another replica because it has purged them.
+///
+/// A replica does not remember which keys it has purged, only the last purge in which it dropped
+/// any. After its first purge of a key, a tombstone that it has lost or never received also passes
+/// as purged. A missing value never does.
 fn has_purged(replica: &EventualStore, key: &[u8], versions: &Versions) -> bool {
     versions.is_tombstone() && replica.versions(key).is_none() && replica.purges().dropped > 0
 }
@@ -227,7 +237,8 @@ impl InvariantChecker {
         Self { keys: BTreeMap::new(), seen: SortedMap::new(), keys_dropped: 0 }
     }
 
-    /// The number of tombstones that replicas have purged.
+    /// The number of tombstones that replicas have purged, counted once at each replica. A purge is
+    /// not a violation of `nothing-dropped`, which is about values.
     #[must_use]
     pub const fn keys_dropped(&self) -> u64 {
         self.keys_dropped
@@ -259,7 +270,8 @@ impl InvariantChecker {
         }
     }
 
-    /// Checks a replica after one of its steps.
+    /// Checks a replica. Call it after each of its steps, and call `forget` first if it has
+    /// crashed.
     ///
     /// # Errors
     ///
@@ -282,7 +294,7 @@ impl InvariantChecker {
         let removed = before.keys().filter(|key| replica.versions(key).is_none());
         let removed: Vec<Bytes> = removed.cloned().collect();
         for key in removed {
-            // A key may disappear only through a purge, and only after it was deleted.
+            // A key may disappear only through a purge, and must have been observed as a tombstone.
             match before.remove(&key) {
                 Some(last) if has_purged(replica, &key, &last) => {
                     self.keys.entry(key).or_default().on_purge(&last);

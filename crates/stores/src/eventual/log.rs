@@ -71,7 +71,8 @@ impl EventualStore {
     /// Persists a change that the caller has already made in memory.
     pub(super) fn persist(&mut self, record: Record, cx: &mut Context<'_, Self>) {
         // The first record lists the members, so that recovery can reject the log of another
-        // cluster. If that record is a checkpoint, it includes the change.
+        // cluster. If that record is a checkpoint, it includes the change. Otherwise it is a
+        // closing record without pages.
         if self.newest == Token::NONE {
             let keys = self.first_page();
             if self.fits_one_record(&keys) {

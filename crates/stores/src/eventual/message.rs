@@ -21,7 +21,8 @@ pub enum Message {
     /// An anti-entropy message: a summary of the sender's state in some key ranges. A range
     /// without keys also serves as a probe, whose reply shows that earlier messages are not queued.
     Compare {
-        /// The ranges, ordered and disjoint. The keys between them are known to be equal.
+        /// The ranges, ordered and disjoint. The keys between them are equal, are being repaired,
+        /// or are left to a later exchange.
         parts: Vec<Part>,
     },
     /// [`Versions`](Self::Versions) from a replica that has entered a purge. This and the following

@@ -45,7 +45,8 @@ impl Page {
     }
 }
 
-/// A generous estimate of the encoded size of a key and its versions, for the limits of a page.
+/// An estimate of the encoded size of a key and its versions, for the limits of a page. It is not
+/// an upper bound: `Config::frame_bytes_max` allows for twice as much.
 pub(super) fn estimated_bytes(KeyVersions { key, versions }: &KeyVersions) -> usize {
     const COUNTER_BYTES: usize = 8;
     const DOT_BYTES: usize = 16;

@@ -11,7 +11,7 @@
 //! | set | a comparison from the partner | responds, unless it duplicates the last one |
 //! | set | a comparison from another peer | none; one of the two retries later |
 //! | set, its turn is over | any comparison or page | none, so the partner times out |
-//! | set | the partner is silent for an exchange interval | clears the partner |
+//! | set | the partner is silent for its timeout | clears the partner |
 //! | set, or timed out and not replaced | the partner announces a large page, even after its turn | keeps the partner until its next message, or until the page would have crossed a slow link |
 //!
 //! If two replicas start exchanges with each other at once, only the exchange started by the lower
@@ -54,7 +54,8 @@ pub(super) struct Partner {
     /// The turn of the latest partner. It stays here after it has timed out, until it is replaced;
     /// [`current_turn`](Self::current_turn) tells the difference.
     turn: Option<Turn>,
-    /// The last exchange that this replica opened, until it next responds to a comparison.
+    /// The last exchange that this replica opened, until it next responds to a comparison. It can
+    /// coexist with a turn that had timed out, and that a late page or announcement may revive.
     opened: Option<Opened>,
     /// The longest time that any partner took for a response. It never decreases.
     response_ns: u64,
@@ -82,6 +83,7 @@ struct Turn {
     /// The fingerprint of the last comparison that this replica responded to.
     last_fingerprint: u64,
     /// When the page that the peer has announced would have crossed the slowest supported link.
+    /// `None` if no page is announced.
     page_due: Option<Time>,
 }
 

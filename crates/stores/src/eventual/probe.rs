@@ -58,7 +58,8 @@ impl<'a> Probe<'a> {
     }
 
     /// The key whose fetch the sender has answered with this probe; `None` for a reply. A probe
-    /// that answers no fetch gives the empty key, because the encoding is the same.
+    /// that answers no fetch, or omits a key that is too long, gives the empty key, because the
+    /// encoding is the same.
     #[cfg(feature = "codec")]
     pub(super) fn fetched_key(&self) -> Option<transport::Bytes> {
         let key = &self.span.from[PREFIX.len() + size_of::<u64>()..];

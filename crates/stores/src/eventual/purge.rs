@@ -146,9 +146,9 @@ impl EventualStore {
             self.enter(purge, items, cx);
         }
 
-        // A duplicate request gets the original response. Versions that this replica has sent since
-        // then pass as later than the purge, and could still contain a value that was deleted after
-        // the first request.
+        // A duplicate request gets the original response (an empty one after a restart or the end
+        // of the purge). Versions that this replica has sent since it entered pass as later than
+        // the purge, and could still contain a value that was deleted after the first request.
         let is_current = purge == self.purges.entered;
         let places = if is_current { self.latest_purge.held() } else { Vec::new() };
         let purge = self.purges.entered;

@@ -43,7 +43,8 @@ pub enum Record {
         /// The keys that only other nodes have written.
         learned: Vec<KeyVersions>,
     },
-    /// One page of a checkpoint that is too large for one record.
+    /// One page of a checkpoint that is too large for one record, or that must include purge state
+    /// or a lost disk, for which `Checkpoint` has no fields.
     Page {
         /// Keys for which this node has assigned a dot.
         written: Vec<KeyVersions>,
@@ -51,6 +52,7 @@ pub enum Record {
         learned: Vec<KeyVersions>,
     },
     /// Completes a paged checkpoint: the records from the first page on contain the whole replica.
+    /// As the first record of a log, it has no pages, and serves to list the members.
     Closing {
         /// The members of the cluster, in order.
         members: Vec<NodeId>,
@@ -59,11 +61,11 @@ pub enum Record {
         /// Whether the node has detected that it lost its storage.
         is_disk_lost: bool,
     },
-    /// The replica entered or completed a purge.
+    /// The replica entered a purge, or dropped keys in one.
     Purged {
         /// The new purge state.
         purges: Purges<u64>,
-        /// The keys that it dropped.
+        /// The keys that it dropped; none if it has just entered the purge.
         keys: Vec<Bytes>,
     },
     /// The node has detected that it lost its storage, and rejects writes from now on.

@@ -74,7 +74,7 @@ impl EventualStore {
         transfer: Transfer,
         cx: &mut Context<'_, Self>,
     ) {
-        // A message from before the last purge could resurrect values of the purged keys.
+        // A message from before the last purge that dropped keys here could resurrect their values.
         if purge < self.purges.dropped {
             return self.discarded.count_outdated();
         }
@@ -208,8 +208,8 @@ impl EventualStore {
         }
     }
 
-    /// Merges `item` with this replica's versions of the key. Returns `None` if no correct member
-    /// could have sent it.
+    /// Merges `item` with this replica's versions of the key. Returns `None` if it is malformed, if
+    /// it or the result exceeds a limit, or if the table has no room for a new key.
     fn merged(&self, item: &KeyVersions) -> Option<Merged> {
         let KeyVersions { key, versions: theirs } = item;
         if !self.config.allows(key, theirs) {

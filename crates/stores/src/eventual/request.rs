@@ -215,7 +215,7 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
-    /// The context is not empty, and its width differs from the cluster size.
+    /// The context's number of slots is neither zero nor the cluster size.
     #[error("the context has {slots} slots, and the cluster has {members} members")]
     ContextWidth {
         /// The width of the context.
@@ -232,8 +232,8 @@ pub enum Refusal {
     /// The context belongs to another key.
     #[error("the context is that of another key")]
     ContextOfAnotherKey,
-    /// The context covers writes that cannot exist: beyond this node's last write, or beyond both
-    /// 2⁶² and the known writes of another node.
+    /// The context covers writes that cannot exist: beyond this node's last write of the key or of
+    /// any purged key, or beyond both 2⁶² and the known writes of another node.
     #[error("the context claims {claimed} writes of slot {slot}, and {known} are known here")]
     ContextUnknown {
         /// The slot.
@@ -260,7 +260,8 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
-    /// This node has written the maximum number of keys, including deleted ones.
+    /// This node has written the maximum number of keys, including deleted ones, or its table is
+    /// full.
     #[error("this node has written {keys_max} keys, deleted ones included, and may write no other")]
     TooManyKeys {
         /// The limit.

@@ -17,13 +17,14 @@ pub(super) struct PendingResponses {
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Pending {
-    /// The record that the response waits for.
+    /// The log position of the record that the response waits for.
     token: Token,
     id: RequestId,
 }
 
 impl PendingResponses {
     /// Adds a response that waits for `token`, which must not precede those of earlier responses.
+    /// `id` must not be pending, which `EventualStore::check` ensures.
     pub(super) fn push(&mut self, id: RequestId, token: Token) {
         self.queue.push_back(Pending { token, id });
         self.ids.insert(id);

@@ -10,6 +10,9 @@
 //! | `purge.rs` | tombstone garbage collection | `table`, `purges`, `latest_purge`, `dropped_tombstones` |
 //! | `log.rs` | records and checkpoints | `newest`, `paged_checkpoint`, `is_upgraded` |
 //! | `fit.rs` | the environment's size limit | `config` |
+//!
+//! In these modules, a `Token` is the position of a record in the write-ahead log. It is unrelated
+//! to the session tokens of the CRDT store.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -92,7 +95,7 @@ pub struct EventualStore {
 /// The numbers of messages that were discarded since the start, by reason.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Discarded {
-    /// Messages, or keys in them, that no member could have sent.
+    /// Messages, or keys in them, that are invalid or exceed a limit of this replica.
     rejected: u64,
     /// Messages that arrived while the disk was too far behind.
     shed: u64,
@@ -116,7 +119,7 @@ impl Discarded {
 
 impl EventualStore {
     /// The versions of a key at this replica, including those that are not durable yet; `None` if
-    /// the replica has seen no write of it. O(log keys).
+    /// the replica has seen no write of it, or has purged it. O(log keys).
     #[must_use]
     pub fn versions(&self, key: &[u8]) -> Option<&Versions> {
         self.table.get(key)
@@ -134,7 +137,8 @@ impl EventualStore {
         self.table.len()
     }
 
-    /// The number of keys for which this node has assigned a dot. It never exceeds `keys_max`.
+    /// The number of unpurged keys for which this node has assigned a dot. It exceeds `keys_max`
+    /// only if that limit was lowered across a restart.
     #[must_use]
     pub const fn keys_written(&self) -> usize {
         self.table.written_len()
@@ -146,8 +150,8 @@ impl EventualStore {
         self.responses.len()
     }
 
-    /// The number of messages, or keys in them, that were rejected because no member could have
-    /// sent them.
+    /// The number of messages, or keys in them, that were rejected because no member with the same
+    /// configuration could have sent them.
     #[must_use]
     pub const fn messages_refused(&self) -> u64 {
         self.discarded.rejected
@@ -233,7 +237,8 @@ impl EventualStore {
             return self.discarded.count_rejected();
         }
 
-        // Records and waiting responses must stay bounded when the disk hangs.
+        // Records and waiting responses must stay bounded when the disk hangs. Tokens are
+        // consecutive, so their difference is a number of records.
         let records_pending = self.newest.0.saturating_sub(self.durable.0);
         if records_pending > self.config.requests_max as u64 {
             return self.discarded.count_shed();
@@ -469,7 +474,8 @@ impl EventualStore {
         Ok(())
     }
 
-    /// Records that the response just emitted may have to wait.
+    /// Tracks the response to `id`, which waits for `newest`, unless that record is durable
+    /// already.
     pub(super) fn await_disk(&mut self, id: RequestId) {
         if self.newest > self.durable {
             self.responses.push(id, self.newest);

@@ -11,7 +11,8 @@
 //! - The top level has at most `BLOCK_MAX` blocks.
 //!
 //! An emptied block is kept. Otherwise its neighbour would receive keys that belong to a different
-//! parent block. All levels are rebuilt when more keys have been removed than remain.
+//! parent block. All levels are rebuilt when the removed keys outnumber the remaining ones by more
+//! than `BLOCK_MAX`.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -142,7 +143,8 @@ impl Sums {
         );
     }
 
-    /// Updates the sums after a key was removed from `keys`. Amortized O(log keys).
+    /// Updates the sums after a key with the fingerprint `before` was removed from `keys`.
+    /// Amortized O(log keys).
     pub(super) fn remove(&mut self, keys: &impl Level, key: &[u8], before: u64) {
         for (height, level) in self.levels.iter_mut().enumerate() {
             let up_to = (Bound::Unbounded, Bound::Included(key));

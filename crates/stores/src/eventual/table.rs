@@ -79,7 +79,8 @@ impl Table {
         self.written
     }
 
-    /// Sets the versions of a key. O(log keys + bytes).
+    /// Sets the versions of a key. It does not merge, so they must include the key's current
+    /// versions. O(log keys + bytes).
     pub(super) fn set(&mut self, key: Bytes, versions: Versions, origin: Origin) {
         let fingerprint = fingerprint::of(&key, &versions);
         if self.values.is_deleted(&versions) {

@@ -52,7 +52,8 @@ pub(super) const CLAIM_MAX: u64 = 1 << 62;
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Sibling {
     /// The dot of the write: the index of the accepting node among the sorted members, and that
-    /// node's counter. It is unique for the key, across the cluster.
+    /// node's counter. It is unique for the key, across the cluster, unless that node has lost its
+    /// storage.
     pub dot: Dot<usize>,
     /// The stored value.
     pub value: Bytes,
@@ -192,8 +193,8 @@ impl Versions {
         Ok(self.drop_covered(context) || has_advanced)
     }
 
-    /// Ensures that the next write of the node in `slot` is numbered above `floor`. All its writes
-    /// up to `floor` are known to be deleted.
+    /// Ensures that the next write of the node in `slot` is numbered above `floor`. The clock then
+    /// covers that node's dots up to `floor`, so none of them may be a live value on any replica.
     pub(super) fn begin_above(&mut self, slot: usize, floor: u64) -> Result<(), ClockError> {
         let mut counters = self.clock.as_slice().to_vec();
         if let Some(counter) = counters.get_mut(slot)
@@ -275,7 +276,8 @@ impl Versions {
     }
 
     /// Whether this state is well-formed: the right width, counters within range, and siblings
-    /// sorted, distinct and covered.
+    /// sorted, distinct and covered. Deserialization does not check this, and the other methods
+    /// assume it.
     pub(super) fn is_well_formed(&self, slots: usize) -> bool {
         let in_order = self.siblings.is_sorted_by(|first, second| first.dot < second.dot);
         let covered = self.siblings.iter().all(|sibling| self.has_seen(sibling.dot));

@@ -12,7 +12,7 @@ use crate::eventual::{Reply, Versions};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyHistory {
-    /// Every write that was ever visible.
+    /// Every write that was visible at a replica, except those that `on_crash` has forgotten.
     writes: BTreeMap<Dot<usize>, Write>,
     /// The distinct contexts of all puts and deletes that were requested and not rejected, whether
     /// executed or not.
@@ -135,7 +135,7 @@ impl KeyHistory {
         }
     }
 
-    /// The first write that this state has seen and dropped although no request replaced it.
+    /// The first write that this state has seen and removed although no request replaced it.
     fn first_lost_write(&mut self, current: &Versions) -> Option<Dot<usize>> {
         for (&dot, write) in &mut self.writes {
             let is_dropped = || current.has_seen(dot) && current.sibling(dot).is_none();

@@ -62,8 +62,8 @@ impl Config {
         self
     }
 
-    /// Sets how many requests may wait for versions at once. With zero, a node that is behind
-    /// rejects them immediately.
+    /// Sets how many requests may wait at once, for versions or for an oversized token to shrink.
+    /// With zero, a node that is behind rejects them immediately.
     #[must_use]
     pub const fn waiting_max(mut self, waiting_max: usize) -> Self {
         self.waiting_max = waiting_max;

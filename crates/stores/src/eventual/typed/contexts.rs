@@ -61,7 +61,7 @@ impl Contexts {
 
     /// Evicts the oldest contexts until the rest fit `keys_max` and [`SIZE_MAX`]. The newest
     /// context is kept regardless of its size, because it is smaller than the value sent in the
-    /// same response.
+    /// same response. With a `keys_max` of zero, none is kept.
     fn evict(&mut self, keys_max: usize) {
         let mut size = 0;
         let fitting = self.entries.iter().rev().take_while(|(_, context)| {

@@ -139,8 +139,8 @@ pub enum Refusal {
         /// The limit.
         keys_max: usize,
     },
-    /// The token names a write of a node that is not a member, or one that this node never
-    /// accepted.
+    /// The token names a write of a node that is not a member, a write of this node that it has no
+    /// record of, or a key longer than `key_bytes_max`.
     #[error("the session names an unknown write of {origin}: is the token from another cluster?")]
     UnknownWrite {
         /// The node that the token names.

@@ -1,12 +1,12 @@
-//! Tracking of *stable* writes, which every member holds durably. No request ever waits for a
-//! stable write, so tokens can omit it (Lloyd et al., COPS, SOSP 2011).
+//! Tracking of *stable* writes, which every member holds durably. No node can serve a state from
+//! before a stable write, so tokens can omit it (Lloyd et al., COPS, SOSP 2011).
 //!
 //! A node queries its peers only about the writes in the tokens that it handles, so a store without
 //! sessions has no overhead.
 //!
 //! | state of a write | input | next state |
 //! |---|---|---|
-//! | unknown, or its query has expired | it appears in the token of a response | wanted |
+//! | unknown, or its query has expired | it appears in the token of a response, or of a request that is oversized or behind | wanted |
 //! | wanted | a batch is full, the delay has passed, or a request waits | queried: `Confirm` goes to each peer whose response is needed, unless one is in flight |
 //! | queried | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
 //! | queried | the node that accepted it has purged it | stable: `Stable` goes to all peers |
@@ -189,7 +189,8 @@ impl Stability {
             || self.queries.get(write).is_some_and(|query| query.missing.contains(&peer))
     }
 
-    /// Whether no query is pending.
+    /// Whether no query is pending. An expired query counts as pending until it is confirmed or
+    /// evicted.
     pub(super) fn is_idle(&self) -> bool {
         self.queries.is_empty()
     }
@@ -258,7 +259,8 @@ impl EventualStore {
     }
 
     /// Whether this node accepted the write and has purged it since. A missing write of another
-    /// node may instead be in transit, so it never counts as purged.
+    /// node may instead be in transit, so it never counts as purged. One floor covers all keys, so
+    /// this also holds for a dot up to that floor that was never assigned.
     pub(super) fn has_purged(&self, key: &[u8], dot: &Dot<NodeId>) -> bool {
         dot.actor == self.config.id()
             && dot.number() <= self.counter_floor(key)

@@ -14,7 +14,8 @@
 //! | wake | a request still waits | retry it, or reject it at its deadline |
 //!
 //! `outcome.rs` computes the result of a request, `stability.rs` confirms writes, and `upgrade.rs`
-//! negotiates the cluster version.
+//! negotiates the cluster version. Here, a *token* is a client's `Session`; only `Input::Durable`
+//! carries a `Token`, which is a log position.
 //!
 //! Invariants:
 //! - A write replaces all siblings at its node, so a key has at most one sibling per member.

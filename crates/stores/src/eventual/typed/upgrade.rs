@@ -13,8 +13,8 @@
 //! | version 0 | all peers are counted; `InForce`; a value or message of version 1 | record version 1 in the log |
 //! | version 1 | `Offer` | respond with `InForce` |
 //!
-//! Invariant: a node is at version 1 only if every member has run a build that supports it. Members
-//! are never downgraded, so the statements need not be durable.
+//! Invariant: a node is at version 1 only if every member has run a build that supports it. The
+//! statements are not durable, so a member must not be downgraded once it has sent one.
 
 use alloc::vec::Vec;
 

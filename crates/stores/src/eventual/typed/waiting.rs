@@ -22,7 +22,7 @@ pub(super) struct Waiter<U> {
     pub(super) missing: Vec<Dot<NodeId>>,
     /// From this time on, the request is rejected if it would have to wait.
     pub(super) expires: Time,
-    /// The client's original token, if the token in `request` has been shrunk.
+    /// The client's original token, saved before the token in `request` is first shrunk.
     original_token: Option<Session>,
 }
 
@@ -84,6 +84,7 @@ impl<U> Waiting<U> {
         }
     }
 
+    /// Adds a waiter. Its request ID must not be waiting already, which `CrdtStore::admit` checks.
     pub(super) fn insert(&mut self, waiter: Waiter<U>, retry_at: Time) {
         let id = waiter.request.id;
         if waiter.missing.is_empty() {
