@@ -420,7 +420,8 @@ impl<P: Process> Runtime<P> {
     }
 
     /// Adds a peer, or changes its address. A process that [reports its peers](Process::peers)
-    /// needs this only to override the address in its log.
+    /// needs this only to override the address in its log. After a bootstrap by name, it has no
+    /// effect on such a process.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
         self.connect_by_name(peer, address.to_string());
     }

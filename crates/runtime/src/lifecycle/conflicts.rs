@@ -82,7 +82,7 @@ pub(super) enum Storage {
 /// A contradiction between two nodes, which prevents a link. By default, neither exits.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Conflict {
-    /// Why this node exits, in the form of the rejection that the peer would send.
+    /// Why this node exits, in the form of a rejection.
     pub(super) own_exit: Option<Response>,
     /// The rejection that makes the peer exit.
     pub(super) peer_exit: Option<Response>,

@@ -193,9 +193,10 @@ pub(super) enum Response {
     Apart,
     /// The receiver is new, and is not a member of the existing cluster. It exits.
     Stranger,
-    /// The receiver's log conflicts with that of the sender's quorum, so the receiver exits.
+    /// A node's log conflicts with that of its peer's quorum. This release uses it only as a local
+    /// cause of exit. Earlier releases send it, and the receiver treats it as `Foreign`.
     OtherHistory,
-    /// The receiver was removed from the cluster, and exits.
+    /// The receiver was removed from the cluster. It exits, unless it has a quorum.
     Removed,
     /// A forced recovery of the receiver has excluded the sender, which has continued too. The
     /// receiver exits.
