@@ -243,7 +243,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         self.applier.last_term = Some(batch.term());
 
-        // An entry without a command is a new leader's first, or changes the membership.
+        // An entry without a command is a no-op, such as a new leader's first, or changes the
+        // membership.
         if batch.entries().is_empty() {
             // Release the requests that were held until that first entry was applied.
             self.sweep.schedule_now();
