@@ -218,10 +218,10 @@ impl Response {
             return true;
         };
 
-        // The item needs a new page.
+        // The item needs a new page. The first is always granted, so that the exchange advances.
         let bytes = self.pages.iter().map(Page::bytes).fold(0, usize::saturating_add);
         let bytes_max = config.page_bytes_max.saturating_mul(PAGES_BYTES_MAX);
-        if self.pages.len() >= PAGES_MAX || bytes >= bytes_max {
+        if self.pages.len() >= PAGES_MAX || bytes >= bytes_max && !self.pages.is_empty() {
             return false;
         }
         self.pages.push(Page::of(item));

@@ -78,7 +78,8 @@ struct Turn {
     peer: NodeId,
     /// The start of the turn.
     since: Time,
-    /// The time of the last response to the peer, or of the last page from it.
+    /// The time of the last response to the peer, or of the last page from it. Any message that
+    /// ends the wait for an announced page counts as that page, which may have been lost.
     last: Time,
     /// The fingerprint of the last comparison that this replica responded to.
     last_fingerprint: u64,

@@ -2,7 +2,7 @@
 //!
 //! | module | handles | changes, besides the log and the counters |
 //! |---|---|---|
-//! | this one | requests | `table`, `responses` |
+//! | this one | requests, and the dispatch of all inputs | `table`, `responses`, `durable`, `partner` |
 //! | `repair.rs` | versions from and to peers | `table`, `in_flight`, `partner`, `is_disk_lost` |
 //! | `anti_entropy.rs` | the exchange timer, and comparisons | `exchange_at`, `partner`; expires `dropped_tombstones` |
 //! | `announcement.rs` | announcements of large pages | `partner` |
