@@ -19,8 +19,11 @@ use transport::NodeId;
 
 use crate::message::Attempt;
 
-/// How many sender incarnations a leader remembers, and how many missing numbers of each.
-const INCARNATIONS_MAX: usize = 256;
+/// How many sender incarnations a leader serves in one term.
+const INCARNATIONS_MAX: usize = 1 << 16;
+
+/// How many of the newest incarnations keep their missing numbers, and how many each keeps.
+const RECENT_MAX: usize = 256;
 const MISSING_MAX: usize = 4_096;
 
 /// The sending side.
@@ -48,10 +51,11 @@ pub(super) struct Received {
     first_term: u64,
     /// The term that `numbers` belongs to. It only grows.
     term: u64,
-    /// The numbers that each sender has used in that term.
+    /// The numbers that each sender has used in that term. No sender is forgotten within a term,
+    /// because copies of its requests would then be executed again.
     numbers: BTreeMap<Sender, Numbers>,
-    /// The keys of `numbers`, the oldest first. There are at most [`INCARNATIONS_MAX`].
-    incarnations: VecDeque<Sender>,
+    /// The newest keys of `numbers`, the oldest first. There are at most [`RECENT_MAX`].
+    recent: VecDeque<Sender>,
 }
 
 /// A node between one start and the next. Its numbers begin at 1 again after a restart.
@@ -124,17 +128,22 @@ impl Received {
         if attempt.term > self.term {
             self.term = attempt.term;
             self.numbers.clear();
-            self.incarnations.clear();
+            self.recent.clear();
         }
 
         let sender = Sender { node: from, incarnation: attempt.incarnation };
         if !self.numbers.contains_key(&sender) {
-            if self.incarnations.len() == INCARNATIONS_MAX
-                && let Some(oldest) = self.incarnations.pop_front()
-            {
-                self.numbers.remove(&oldest);
+            if self.numbers.len() == INCARNATIONS_MAX {
+                return false;
             }
-            self.incarnations.push_back(sender);
+
+            // An old incarnation has usually ended, and would keep its gaps forever.
+            if self.recent.len() == RECENT_MAX
+                && let Some(oldest) = self.recent.pop_front()
+            {
+                self.numbers.entry(oldest).or_default().missing.clear();
+            }
+            self.recent.push_back(sender);
         }
         self.numbers.entry(sender).or_default().insert(attempt.number)
     }

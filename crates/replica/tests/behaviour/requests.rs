@@ -269,3 +269,27 @@ fn waiting_requests_are_bounded() {
     cluster.step(IDS[0], Input::Wake).unwrap();
     assert_eq!(responses(&mut cluster, IDS[0]).len(), 2, "both open requests time out");
 }
+
+/// Each start of a node numbers its forwarded requests afresh, so the leader tracks each start.
+#[test]
+fn duplicate_write_is_dropped_despite_restart_loop_of_peer() {
+    let (mut cluster, leader, follower) = routed();
+    cluster.request(follower, request(1, Op::Push(7))).unwrap();
+    let duplicate = cluster.wire.back().unwrap().message.clone();
+    cluster.settle().unwrap();
+
+    let unstable = IDS[2];
+    for _ in 0..300 {
+        cluster.crash(unstable, 0).unwrap();
+        cluster.restart(unstable).unwrap();
+        cluster.request(unstable, request(1, Op::Push(0))).unwrap();
+        cluster.run_until(|cluster| cluster.running(unstable).unwrap().open_len() == 0).unwrap();
+        assert!(matches!(responses(&mut cluster, unstable)[..], [Event::Done { .. }]));
+    }
+
+    cluster.inject(leader, follower, duplicate).unwrap();
+    cluster.request(follower, request(2, Op::Len)).unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    assert_eq!(responses(&mut cluster, follower), [done(1, 1), done(2, 301)]);
+    assert_eq!(cluster.running(leader).unwrap().machine().numbers().len(), 301);
+}
