@@ -248,7 +248,7 @@ impl<Q, R> OpenRequests<Q, R> {
         self.by_ticket.len() >= self.requests_max
     }
 
-    /// Whether another request may be blocked by `Plan::Wait`.
+    /// Whether another request may be blocked, by its plan or by its command.
     ///
     /// The table can exceed `requests_max`. A replica without forwarding checks `is_full`
     /// only while it holds requests, and a node's own requests are admitted without that check.

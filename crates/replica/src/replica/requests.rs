@@ -231,7 +231,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(reply) => Resolution::Done(reply),
             None => match index.and_then(|index| self.applier.take_result(index)) {
                 Some(CommandResult::Reply(reply)) => Resolution::Done(reply),
-                Some(CommandResult::Blocked) => return self.open.block(ticket),
+                Some(CommandResult::Blocked) if self.open.may_block() => {
+                    return self.open.block(ticket);
+                }
+                // A blocked command had no effect, so the client may repeat it.
+                Some(CommandResult::Blocked) => {
+                    let refusal = Refusal::Raft(raft_core::Refusal::Overloaded);
+                    Resolution::Refused(refusal, self.raft.leader())
+                }
                 None => Resolution::Unknown,
             },
         };

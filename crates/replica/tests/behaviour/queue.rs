@@ -19,6 +19,8 @@ pub(crate) enum Op {
     Len,
     Members(Box<Members>),
     Transfer(Option<NodeId>),
+    /// Like `Pop`, but finds the queue empty only when its command is applied.
+    PopUnchecked,
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -82,7 +84,7 @@ impl Machine for Queue {
                 Plan::Write(Entry::PushAt(now + Duration::from_millis(*ms), *number))
             }
             Op::Pop if self.numbers.is_empty() => Plan::Wait,
-            Op::Pop => Plan::Write(Entry::Pop),
+            Op::Pop | Op::PopUnchecked => Plan::Write(Entry::Pop),
             Op::Len => Plan::Read,
             Op::Members(members) => Plan::Change(members.clone(), 0),
             Op::Transfer(to) => Plan::Transfer(*to, 0),

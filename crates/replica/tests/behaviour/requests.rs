@@ -270,6 +270,25 @@ fn waiting_requests_are_bounded() {
     assert_eq!(responses(&mut cluster, IDS[0]).len(), 2, "both open requests time out");
 }
 
+#[test]
+fn requests_that_block_on_apply_are_bounded() {
+    let limited = |id| config(id).requests_max(2);
+    let mut cluster = Cluster::<Replica<Queue>>::new(IDS, limited).start().unwrap();
+    let leader = IDS[0];
+    cluster.wake(leader).unwrap();
+    cluster.settle().unwrap();
+    for id in 1..=3 {
+        cluster.request(leader, request(id, Op::PopUnchecked)).unwrap();
+        cluster.settle().unwrap();
+    }
+
+    let refusal = Refusal::Raft(raft_core::Refusal::Overloaded);
+    let request = request(3, Op::PopUnchecked);
+    let refused = Event::Refused { request, leader: Some(leader), refusal };
+    assert_eq!(responses(&mut cluster, leader), [refused]);
+    assert_eq!(cluster.process(leader).unwrap().open_len(), 2);
+}
+
 /// Each start of a node numbers its forwarded requests afresh, so the leader tracks each start.
 #[test]
 fn duplicate_write_is_dropped_despite_restart_loop_of_peer() {
