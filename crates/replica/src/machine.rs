@@ -252,9 +252,9 @@ pub trait Machine: Sized {
         false
     }
 
-    /// Whether the state of a node is known to be wrong. `Replica::successor` skips it, and a
-    /// `ClusterChange::Transfer` that names it is rejected. This alone does not keep it from
-    /// winning an election: the fence in `comparison` does.
+    /// Whether the state of a node is known to be wrong. A `ClusterChange::Transfer` never makes it
+    /// the leader. This alone does not keep it from winning an election: the fence in `comparison`
+    /// does.
     fn has_diverged(&self, _node: NodeId) -> bool {
         false
     }

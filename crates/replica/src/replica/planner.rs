@@ -281,7 +281,14 @@ impl<M: Machine, W> Replica<M, W> {
         now: Time,
     ) -> Result<Decision, Rejection> {
         let Some(node) = to else {
-            return Ok(Decision::Transfer(self.successor()));
+            // Without a target, Raft would choose any voter, even one that has diverged.
+            let id = self.raft.config().id();
+            let mut voters = roles.voters.iter().copied();
+            let diverged = voters.find(|&node| node != id && self.machine.has_diverged(node));
+            return match (self.successor(), diverged) {
+                (None, Some(node)) => Err(Rejection::Diverged(node)),
+                (successor, _) => Ok(Decision::Transfer(successor)),
+            };
         };
         if self.machine.has_diverged(node) {
             return Err(Rejection::Diverged(node));

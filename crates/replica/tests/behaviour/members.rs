@@ -24,6 +24,7 @@ struct Counter {
     count: u64,
     supported: u32,
     version: u32,
+    diverged: Vec<NodeId>,
 }
 
 #[derive(Clone, Debug)]
@@ -70,6 +71,10 @@ impl Machine for Counter {
 
     fn records_address(call: &Call) -> bool {
         matches!(call, Call::Address)
+    }
+
+    fn has_diverged(&self, node: NodeId) -> bool {
+        self.diverged.contains(&node)
     }
 
     fn known_rules(&self) -> u32 {
@@ -276,6 +281,19 @@ fn transfer_requires_running_voter() {
     test.crash(TWO);
     test.run(SECOND / 5);
     assert_eq!((test.change(Transfer(None)), test.leader()), (Ok(()), THREE));
+}
+
+#[test]
+fn transfer_without_target_avoids_diverged_voters() {
+    let cases =
+        [(vec![TWO], Ok(()), THREE), (vec![TWO, THREE], Err(Rejection::Diverged(TWO)), ONE)];
+    for (diverged, result, leader) in cases {
+        let mut test = Test::with(|id| {
+            let machine = Counter { diverged: diverged.clone(), ..Counter::default() };
+            Config::new(config(id, 0).raft().clone(), machine)
+        });
+        assert_eq!((test.change(Transfer(None)), test.leader()), (result, leader));
+    }
 }
 
 #[test]
