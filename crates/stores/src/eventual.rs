@@ -75,8 +75,8 @@
 //!
 //! Every response and message that shows the state of a key waits for all earlier changes to be
 //! durable. This includes reads, so no client or peer sees state that a crash can erase. A dot is
-//! therefore never reused: if a crash erases its record, nobody has seen it. Rejections do not
-//! wait.
+//! therefore never reused: if a crash erases its record, nobody has seen it. Of the rejections,
+//! only `DiskLost` waits.
 //!
 //! A node whose disk was *wiped* must return under a new ID in a new cluster, because peers still
 //! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives one

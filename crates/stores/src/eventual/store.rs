@@ -288,6 +288,10 @@ impl EventualStore {
                 cx.emit_after(Event::Done { id, reply }, self.newest);
                 self.await_disk(id);
             }
+            // This rejection invites a restart, so it waits for the record of the loss.
+            Err(refusal @ Refusal::DiskLost) => {
+                cx.emit_after(Event::Refused { request, refusal }, self.newest);
+            }
             Err(refusal) => cx.emit_early(Event::Refused { request, refusal }),
         }
     }

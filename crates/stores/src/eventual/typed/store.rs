@@ -281,7 +281,10 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     fn reject(waiter: Waiter<T::Update>, refusal: Refusal, cx: &mut Context<'_, Self>) {
-        cx.emit_early(Event::Refused { request: waiter.into_request(), refusal });
+        // This rejection invites a restart, so it waits for the record of the loss.
+        let is_disk_lost = refusal == Refusal::Store(eventual::Refusal::DiskLost);
+        let event = Event::Refused { request: waiter.into_request(), refusal };
+        if is_disk_lost { cx.emit(event) } else { cx.emit_early(event) }
     }
 
     /// Passes the computed write or read to the underlying store, and responds once it is durable.

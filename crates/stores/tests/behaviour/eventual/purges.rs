@@ -188,7 +188,11 @@ fn detected_disk_loss_rejects_writes() {
     let mut events = vec![];
     for effect in effects.drain() {
         match effect {
-            transport::Effect::Emit { event, .. } => events.push(event),
+            transport::Effect::Emit { event, after } => {
+                // The warning and the rejection invite a restart, which must find the record.
+                assert_eq!(Some(after), records.last().map(|it: &transport::Stored<_>| it.token));
+                events.push(event);
+            }
             transport::Effect::Persist { token, record }
             | transport::Effect::Checkpoint { token, record, .. } => {
                 records.push(transport::Stored { token, record });

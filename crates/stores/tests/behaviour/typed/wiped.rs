@@ -27,6 +27,33 @@ fn is_detected(mut cluster: TestCluster<Counter>, amounts: &[i64]) -> bool {
     warnings > 0
 }
 
+/// The rejection invites a restart, which must find the record that keeps writes rejected.
+#[test]
+fn rejection_waits_until_loss_is_durable() {
+    let mut cluster = with_updates(&[(0, 5)]);
+    cluster.0.replace_disk(NodeId(0), []).unwrap();
+    cluster.0.restart(NodeId(0)).unwrap();
+    cluster.0.sync_at_once(false);
+    let rejection = |cluster: &TestCluster<Counter>| {
+        let mut events = cluster.0.events(NodeId(0)).iter();
+        events.position(|event| matches!(event, Event::Refused { .. }))
+    };
+
+    // Sync until the peers have shown the node its lost write, but not the record of that.
+    while cluster.0.running(NodeId(0)).unwrap().store().versions(b"x").is_none() {
+        cluster.0.sync(NodeId(0)).unwrap();
+        if cluster.0.wire.is_empty() {
+            cluster.0.tick().unwrap();
+        } else {
+            cluster.0.deliver(0).unwrap();
+        }
+    }
+    cluster.0.request(NodeId(0), Request::update(ID, "x", 1)).unwrap();
+    assert_eq!(rejection(&cluster), None);
+    cluster.0.sync(NodeId(0)).unwrap();
+    assert!(rejection(&cluster).is_some());
+}
+
 fn with_updates(updates: &[(u32, i64)]) -> TestCluster<Counter> {
     let mut cluster = upgraded();
     for &(node, amount) in updates {
