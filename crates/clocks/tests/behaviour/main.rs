@@ -25,6 +25,7 @@ mod merge_bytes;
 mod other_rosters;
 mod packed;
 mod plot;
+mod queries;
 mod retirement;
 mod roster_encoding;
 mod serde;
