@@ -1,12 +1,14 @@
 //! The frame format, and the rejection of invalid frames.
 #![cfg(feature = "codec")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use quickcheck::quickcheck;
+use serde::de::value::SeqDeserializer;
 use serde::{Deserialize, Serialize};
 use transport::Bytes;
 use transport::codec::{Bincode, Codec, FrameError, Framing};
+use transport::environment::EncodingError;
 
 const BODY_BYTES_MAX: u32 = 4_096;
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, BODY_BYTES_MAX);
@@ -180,6 +182,46 @@ fn deep_nesting_is_rejected_without_stack_overflow() {
         let error = Bincode.decode::<Nested>(&nested(levels));
         assert!(matches!(error, Err(FrameError::Malformed { .. })), "{levels}");
     }
+}
+
+/// A record that fails one of these checks would make its log unreadable.
+#[test]
+fn verify_names_why_value_does_not_round_trip() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(untagged)]
+    enum Untagged {
+        Number(u64),
+    }
+
+    #[derive(Deserialize, Serialize)]
+    struct Flattened {
+        #[serde(flatten)]
+        fields: BTreeMap<String, u64>,
+    }
+
+    /// It decodes without an error, but as another value.
+    #[derive(Deserialize, Serialize)]
+    struct Lossy(#[serde(deserialize_with = "discard")] Vec<u8>);
+
+    fn discard<'de, D: serde::Deserializer<'de>>(input: D) -> Result<Vec<u8>, D::Error> {
+        Vec::<u8>::deserialize(input).map(|_| Vec::new())
+    }
+
+    // This value decodes alone, but not inside the records of wrappers.
+    let deep: Nested = Bincode.decode(&nested(60)).unwrap();
+    assert_eq!(Bincode::verify(&deep), Err(EncodingError::TooDeep));
+    assert_eq!(Bincode::verify(&Untagged::Number(7)), Err(EncodingError::NotSelfDescribing));
+    let flattened = Flattened { fields: BTreeMap::new() };
+    assert_eq!(Bincode::verify(&flattened), Err(EncodingError::UnknownLength));
+    assert_eq!(Bincode::verify(&Lossy(vec![7])), Err(EncodingError::Mismatch));
+}
+
+#[test]
+fn bytes_decode_from_text_formats_and_serve_as_keys() {
+    let numbers = SeqDeserializer::<_, serde::de::value::Error>::new([7_u8, 8].into_iter());
+    let bytes = Bytes::deserialize(numbers).unwrap();
+    assert_eq!(bytes.as_ref(), [7, 8]);
+    assert!(HashSet::from([bytes]).contains(&[7_u8, 8][..]));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The durability barrier: no effect is released early, lost or reordered.
 
+use std::hash::{BuildHasher, RandomState};
+
 use quickcheck::quickcheck;
 use transport::environment::{EffectOf, Gate, GateError};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
@@ -218,4 +220,33 @@ fn cloned_gate_releases_same_effects() {
     let mut copy = gate.clone();
     assert!(gate.durable(Token(2)).eq(copy.durable(Token(2))));
     assert_eq!(format!("{gate:?}"), "Gate { durable_to: Token(2), waiting: 0, unwritten: 0, .. }");
+}
+
+/// A model checker would otherwise skip states in which an effect is released too early.
+#[test]
+fn gates_are_equal_only_if_they_release_same_effects() {
+    let gate = |effects: &[EffectOf<Noop>], durable| {
+        let mut gate = Gate::<Noop>::new();
+        for effect in effects {
+            gate.pass(effect.clone()).unwrap();
+        }
+        gate.durable(Token(durable)).for_each(drop);
+        gate
+    };
+    let gates = [
+        gate(&[record(1)], 0),
+        gate(&[record(1)], 1),
+        gate(&[record(1), record(2)], 0),
+        gate(&[record(1), record(2), effect(7, 1)], 0),
+        gate(&[record(1), record(2), effect(7, 2)], 0),
+    ];
+
+    let hasher = RandomState::new();
+    for (index, gate) in gates.iter().enumerate() {
+        assert_eq!(gate, &gate.clone());
+        for other in &gates[..index] {
+            assert_ne!(gate, other);
+            assert_ne!(hasher.hash_one(gate), hasher.hash_one(other));
+        }
+    }
 }

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::time::Duration;
 
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use transport::cluster::Cluster;
 use transport::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE, Scripted};
 use transport::groups::{Config, Event, GroupId, Groups, Message, Record, Refusal, Request};
 use transport::{
-    Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
+    Context, Driver, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+    Token,
 };
 
 const NODE: NodeId = NodeId(1);
@@ -100,6 +102,10 @@ impl Process for TestNode {
     fn fit(&mut self, limits: Limits<u64>) -> Result<(), LimitError> {
         self.bytes_max = limits.bytes_max();
         Ok(())
+    }
+
+    fn shut_down(&mut self, queued: Vec<Action>, cx: &mut Context<'_, Self>) {
+        cx.emit_early(queued.len() as u64);
     }
 
     fn rules(&self) -> ClusterVersions {
@@ -538,4 +544,27 @@ fn expired_timer_does_not_block_other_group_flush() {
     submit(&mut cluster, B, Action::WakeNow);
     assert!(cluster.flush().unwrap());
     assert_eq!(cluster.process(NODE).unwrap().get(B).unwrap().woken, 1);
+}
+
+#[test]
+fn shutdown_hands_each_group_its_queued_requests() {
+    let groups = Groups::<TestNode>::recover(&config(&[A, B]), vec![]).unwrap();
+    let ask = |group| Request::Ask { group, request: Action::Write(7) };
+    let driver = Driver::new(NODE, groups, Effects::new(), 1);
+
+    let events = driver.shut_down(vec![ask(B), ask(C), ask(B)], Time::ZERO).events;
+    let [absent, first, second] = &events[..] else { panic!("{} events", events.len()) };
+    assert!(matches!(absent, Event::Absent { group: C, .. }));
+    assert!(matches!(first, Event::Told { group: A, event: 0 }));
+    assert!(matches!(second, Event::Told { group: B, event: 2 }));
+}
+
+/// The environment treats only a deadline at time zero as a request to flush.
+#[test]
+fn flush_request_of_group_survives_steps_of_others() {
+    let mut cluster = start_cluster(&[A, B]);
+    cluster.advance(Duration::from_secs(1));
+    submit(&mut cluster, A, Action::WakeNow);
+    submit(&mut cluster, B, Action::EmitLastToken);
+    assert_eq!(cluster.running(NODE).unwrap().deadline(), Some(Time::ZERO));
 }
