@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cap_model::{CapError, NODES_MAX, Shape, Side, link_states, splits};
+use cap_model::partition::{named_shapes, shape_count};
+use cap_model::{CapError, NODES_MAX, Shape, ShapeKind, Side, link_states, splits};
 use quickcheck::{Arbitrary, Gen};
 use transport::NodeId;
 
@@ -90,4 +91,27 @@ fn sides_are_strongly_connected_components() {
     assert_eq!(ring.sides(), [Side::all(3).unwrap()]);
     assert!(!ring.works_both_ways(NodeId(0), NodeId(1)) && !ring.is_whole());
     assert_eq!(ring.side_of(NodeId(9)), Side::EMPTY);
+}
+
+#[test]
+fn bridge_cuts_only_links_across_its_middle() {
+    let bridge = Shape::bridge(5, NodeId(2)).unwrap();
+    for (from, to) in (0..5).flat_map(|from| (0..5).map(move |to| (from, to))) {
+        let is_across = from.min(to) < 2 && from.max(to) > 2;
+        assert_eq!(bridge.works(NodeId(from), NodeId(to)), !is_across, "from {from} to {to}");
+    }
+    assert!(!bridge.is_whole() && Shape::whole(5).unwrap().is_whole());
+}
+
+#[test]
+fn small_clusters_list_every_shape_of_each_kind() {
+    use ShapeKind::{Bridge, ConstrainedElection, OneWay, Split, Star};
+
+    for nodes in [4, 5] {
+        let shapes = named_shapes(nodes, &[]).unwrap();
+        for kind in [Split, OneWay, Bridge, Star, ConstrainedElection] {
+            let listed = shapes.iter().filter(|shape| shape.kind() == kind).count();
+            assert_eq!(listed as f64, shape_count(kind, nodes), "{kind:?} on {nodes} nodes");
+        }
+    }
 }

@@ -3,7 +3,7 @@
 
 use cap_model::evidence::{ControlKind, Finding};
 use cap_model::sample::{SampleRules, SampleStore};
-use cap_model::{Adversary, Operation, Settings, Side, Subject, Witness, splits};
+use cap_model::{Adversary, Harness, Operation, Settings, Side, Subject, Witness, splits};
 use consistency_linearizable::{Limits, Verdict, check_linearizable};
 use transport::NodeId;
 
@@ -272,4 +272,31 @@ fn non_conflicting_operations_are_not_refuted() {
     let readers = Readers(SampleStore::local(3).unwrap());
     let expected = Count { unrefuted: 12, ..Count::default() };
     assert_eq!(count(&readers), expected);
+}
+
+#[test]
+fn refutation_needs_witness_for_every_placement() {
+    let store = SampleStore::local(3).unwrap();
+    let adversary = Adversary::new(&store, &Settings::default()).unwrap();
+    let mut refutation = adversary.refute(Side::of([NodeId(0)]).unwrap()).unwrap();
+    assert!(refutation.is_refuted());
+
+    refutation.cases[0].finding = adversary.controls().unwrap().remove(0).finding;
+    assert!(!refutation.is_refuted());
+    refutation.cases.clear();
+    assert!(!refutation.is_refuted());
+}
+
+/// The proof needs a run in which the other side takes no step.
+#[test]
+fn frozen_nodes_do_not_complete_quorum() {
+    let store = SampleStore::majority(3).unwrap();
+    for (running, answers) in [(1, 0), (2, 1)] {
+        let mut harness = Harness::steady(&store, &Settings::default()).unwrap();
+        let before = harness.answers().len();
+        harness.keep_only(Side::all(running).unwrap());
+        harness.request(Operation::Update, NodeId(0)).unwrap();
+        harness.run_until(harness.now().plus_nanos(1_000_000_000)).unwrap();
+        assert_eq!(harness.answers().len() - before, answers, "with {running} running nodes");
+    }
 }

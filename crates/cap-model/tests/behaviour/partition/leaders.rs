@@ -1,9 +1,12 @@
 //! Leader election on five nodes, in the shapes of Omni-Paxos 2023 and of Howard and Abraham 2020.
 
 use cap_model::measure::Availability;
-use cap_model::partition::{Election, Protocol, Reason, Row, rows};
+use cap_model::partition::{
+    Election, LeaderChange, LeaderTiming, Protocol, Reason, Row, Succession, rows,
+};
 use cap_model::{Operation, Shape, Side};
 use transport::NodeId;
+use transport::environment::{Choose, Seeded};
 
 use super::{raft, side};
 
@@ -127,4 +130,33 @@ fn lease_covers_reads_on_old_leaders_side() {
             (Operation::Observe, None),
         ]
     );
+}
+
+/// A single candidate waits for the old leader to step down, over links without a delay.
+#[test]
+fn failover_time_matches_sum_of_its_parts() {
+    const TIMEOUT_MS: [f64; 2] = [150.0, 170.0];
+    const HEARTBEAT_MS: f64 = 70.0;
+    let timing = LeaderTiming::new(TIMEOUT_MS, HEARTBEAT_MS, 0.001).unwrap();
+    let succession =
+        Succession { candidates: 1, spare_votes: 1, waits_for_step_down: true, lease_ms: 0.0 };
+    let change = LeaderChange::new(&timing, &succession).unwrap();
+
+    let mut random = Seeded::new(1);
+    let mut between = |low: f64, high: f64| low + (high - low) * random.choose(1_000) as f64 / 1e3;
+    let [low, high] = TIMEOUT_MS;
+    let sample = |_| {
+        let step_down = between(low, 2.0 * low) - between(0.0, HEARTBEAT_MS);
+        step_down + between(low, high) - between(0.0, HEARTBEAT_MS)
+    };
+    let samples: Vec<f64> = (0..20_000).map(sample).collect();
+
+    for ms in (180..=460).step_by(20).map(f64::from) {
+        let share = samples.iter().filter(|&&sample| sample <= ms).count() as f64 / 2e4;
+        let bounds = change.over_by(ms);
+        assert!(
+            bounds.iter().all(|bound| (bound - share).abs() < 0.015),
+            "{ms}: {bounds:?} {share}"
+        );
+    }
 }
