@@ -44,3 +44,23 @@ impl<T: Command> Raft<T> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use transport::{NodeId, Recover};
+
+    use super::*;
+    use crate::Config;
+
+    #[test]
+    #[should_panic = "commit index"]
+    fn commit_index_beyond_log_is_detected() {
+        let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
+        let mut raft = Raft::<u64>::recover(&config, vec![]).unwrap();
+        let before = raft.monotonic_state();
+        raft.commit = Index(1);
+        raft.assert_invariants(&before);
+    }
+}

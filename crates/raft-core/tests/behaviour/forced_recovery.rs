@@ -24,6 +24,7 @@ fn applied_entries_cannot_be_discarded() {
     let net = Net::with_logs(1, &[&[1, 1, 1], &[], &[]]);
     let recovery = plan(&net, Index(2)).unwrap();
     assert!(recovery.clone().before(Index(2)).is_none());
+    assert!(recovery.clone().before(Index(4)).is_none(), "beyond the log");
     assert!(recovery.before(Index(3)).is_some());
 }
 
@@ -89,4 +90,19 @@ fn restore_waits_for_durable_overwrite() {
     let mut net = with_stale_entries();
     net.snapshot(net.leader().unwrap());
     assert_state_agrees_with_disk(net);
+}
+
+#[test]
+fn applied_entry_is_verified_unless_compacted() {
+    let mut net = Net::with(1, |config| config.kept_bytes_max(0));
+    net.elect(1);
+    net.propose(1);
+    net.settle();
+    net.snapshot(1);
+
+    let verify = |term, index| {
+        let state = Position { term: Term(term), index: Index(index) };
+        plan(&net, Index(0)).unwrap().verify_applied(state).is_ok()
+    };
+    assert_eq!([verify(1, 1), verify(1, 2), verify(2, 2)], [true, true, false]);
 }

@@ -1,11 +1,14 @@
 //! Frame size limits hold for commands with inaccurate weights, if the environment measures
 //! records.
 
-use raft_core::{Command, Config, Event, Index, Raft, Request};
+use raft_core::parts::Checkpoint;
+use raft_core::{Batch, Command, Config, Event, Index, Raft, Record, Request, Term};
 use transport::codec::{Bincode, Codec};
 use transport::driver::Driver;
 use transport::serde::Serialize;
-use transport::{Effect, Limits, NodeId, RequestId, Time};
+use transport::{Effect, Limits, NodeId, RequestId, Stored, Time, Token};
+
+use crate::common::{at, members};
 
 const FRAME_BYTES: usize = 8_192;
 
@@ -34,11 +37,18 @@ struct MeasuredCluster {
 
 impl MeasuredCluster {
     fn new() -> Self {
+        Self::recover(&[])
+    }
+
+    /// Node 0 starts with these records, and becomes the leader.
+    fn recover(records: &[Record<Text>]) -> Self {
         let ids = [0, 1, 2].map(NodeId);
         let nodes = ids.map(|id| {
             let delay = std::time::Duration::from_secs(id.0.into());
             let config = Config::new(id, ids).unwrap().election_delay(delay).kept_bytes_max(0);
-            let mut driver = Driver::recover(id, &config, Vec::new(), 1).unwrap();
+            let own = records.iter().filter(|_| id == NodeId(0)).cloned().zip(1..);
+            let stored = own.map(|(record, token)| Stored { token: Token(token), record });
+            let mut driver = Driver::recover(id, &config, stored.collect(), 1).unwrap();
             driver.fit(Limits::new(FRAME_BYTES).measured_by(encoded_bytes)).unwrap();
             driver
         });
@@ -62,7 +72,8 @@ impl MeasuredCluster {
         self.nodes[slot].wake(self.now);
         while let Some(effect) = self.nodes[slot].next_effect().unwrap() {
             match effect {
-                Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
+                Effect::Persist { token, record } | Effect::Checkpoint { token, record, .. } => {
+                    assert!(encoded_bytes(&record) <= FRAME_BYTES);
                     self.nodes[slot].durable(token, self.now).unwrap();
                 }
                 Effect::Send { to, message, .. } => {
@@ -161,4 +172,37 @@ fn late_chunk_of_displaced_snapshot_is_rejected() {
     assert!(cluster.stores_chunk(1, texts(1, 1), false));
     assert!(cluster.stores_chunk(2, texts(1, 1), false));
     assert!(!cluster.stores_chunk(1, texts(1, 1), true));
+}
+
+#[test]
+fn batch_of_large_commands_is_split() {
+    let mut cluster = MeasuredCluster::new();
+    cluster.commit(texts(5, 4_500));
+    cluster.assert_catch_up();
+    assert_eq!(cluster.nodes[2].process().applied(), Index(6));
+}
+
+/// The records may have been written under a higher limit.
+#[test]
+fn recovered_log_and_snapshot_fit_frames() {
+    let batch = |first, count| Batch::commands(Term(1), Index(first), texts(count, 4_500)).unwrap();
+    let position = at(1, 1);
+    let checkpoint = Checkpoint {
+        position,
+        members: members(&[0, 1, 2], &[]),
+        commands: Index(2),
+        term: Term(1),
+        vote: None,
+        log_from: Token(4),
+    };
+    let mut cluster = MeasuredCluster::recover(&[
+        Record::Snapshot { position, commands: batch(1, 1) },
+        Record::Snapshot { position, commands: batch(2, 1) },
+        Record::Checkpoint(checkpoint.into()),
+        Record::Append(batch(2, 1)),
+        Record::Append(batch(3, 5)),
+    ]);
+
+    cluster.assert_catch_up();
+    assert_eq!(cluster.nodes[2].process().applied(), Index(8));
 }

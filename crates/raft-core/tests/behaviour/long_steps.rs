@@ -1,19 +1,27 @@
-//! Long-running steps: keepalives during the step, and peer and disk failure detection after it.
+//! What the step monitor reports: keepalives during a long step, failure detection after it, and a
+//! full disk.
 
 use std::time::Duration;
 
 use raft_core::parts::{AppendResult, Entries};
 use raft_core::{Batch, Config, Event, Index, Message, Position, Raft, Request, Role, Term};
 use transport::environment::{Keepalives, Scripted, StepMonitor};
-use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time};
+use transport::{
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token,
+};
+
+use crate::common::{at, messages};
 
 const STEP: Duration = Duration::from_secs(9);
 const TWO: NodeId = NodeId(2);
+const THREE: NodeId = NodeId(3);
+const GAP: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 struct Monitor {
     busy: Duration,
     backlog_since: Option<Time>,
+    is_disk_full: bool,
 }
 
 impl StepMonitor for Monitor {
@@ -26,6 +34,10 @@ impl StepMonitor for Monitor {
     fn backlog_since(&self) -> Option<Time> {
         self.backlog_since
     }
+
+    fn is_disk_full(&self) -> bool {
+        self.is_disk_full
+    }
 }
 
 /// Node 1 of three.
@@ -35,6 +47,8 @@ struct Node {
     keepalives: Keepalives<Message<u64>>,
     monitor: Monitor,
     now: Time,
+    /// The messages of the last step.
+    sent: Vec<(NodeId, Message<u64>)>,
 }
 
 impl Node {
@@ -42,7 +56,7 @@ impl Node {
         let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
         let (raft, effects) = Raft::resume(&config, Vec::new()).unwrap();
         let (keepalives, monitor) = (Keepalives::default(), Monitor::default());
-        let mut node = Self { raft, effects, keepalives, monitor, now: Time::ZERO };
+        let mut node = Self { raft, effects, keepalives, monitor, now: Time::ZERO, sent: vec![] };
         node.step(Input::Start);
         node
     }
@@ -59,11 +73,25 @@ impl Node {
 
     /// Runs one step, and returns whether it delivered entries.
     fn step(&mut self, input: Input<Raft<u64>>) -> bool {
+        self.call(|raft, cx| raft.step(input, cx))
+    }
+
+    fn call(&mut self, action: impl FnOnce(&mut Raft<u64>, &mut Context<'_, Raft<u64>>)) -> bool {
         let mut choices = Scripted::default();
         let cx = Context::new(self.now, self.now, &mut choices, &mut self.effects);
-        self.raft.step(input, &mut cx.with_monitor(&self.monitor));
+        action(&mut self.raft, &mut cx.with_monitor(&self.monitor));
         self.keepalives.update(&mut self.effects, |message| Some(message.clone()));
-        self.effects.drain().any(|it| matches!(it, Effect::Emit { event: Event::Committed(_), .. }))
+
+        self.sent.clear();
+        let mut has_delivered = false;
+        for effect in self.effects.drain() {
+            match effect {
+                Effect::Send { to, message, .. } => self.sent.push((to, message)),
+                Effect::Emit { event: Event::Committed(_), .. } => has_delivered = true,
+                _ => {}
+            }
+        }
+        has_delivered
     }
 
     fn receive(&mut self, message: Message<u64>) -> bool {
@@ -88,6 +116,28 @@ impl Node {
     fn stall(&mut self) {
         self.now = self.now + STEP;
         self.monitor.busy += STEP;
+    }
+
+    /// The first keepalive that is registered.
+    fn keepalive(&self) -> Message<u64> {
+        let mut keepalives = self.keepalives.clone();
+        let mut due = keepalives.take_due(Time::ZERO, Time::MAX, self.effects.last_token());
+        due.next().unwrap().1.clone()
+    }
+
+    /// Runs a leader for twice its disk timeout without an fsync, while these followers acknowledge
+    /// its entries up to `stored`. Returns whether it still leads.
+    fn outlasts_disk_timeout(&mut self, followers: &[NodeId], stored: u64) -> bool {
+        for _ in 0..200 {
+            let index = self.raft.log().last().index.min(Index(stored));
+            for &from in followers {
+                let verdict = AppendResult::Matched { index };
+                let message = Message::AppendReply { term: Term(1), round: 0, verdict };
+                self.step(Input::Message { from, message });
+            }
+            self.wake_after(Duration::from_millis(50));
+        }
+        self.raft.role() == Role::Leader
     }
 
     /// The peers for which a keepalive is registered.
@@ -171,4 +221,114 @@ fn long_step_extends_disk_timeout() {
         node.wake_after(Duration::from_millis(50));
     }
     assert!((1_250..1_500).contains(&node.now.since(end).as_millis()), "{}", node.now);
+}
+
+/// A node that follows node 2 in term 1, and the keepalive of such a leader.
+fn follower_and_keepalive() -> (Node, Message<u64>) {
+    let keepalive = Node::leader().keepalive();
+    let mut node = Node::follower();
+    node.receive(keepalive.clone());
+    (node, keepalive)
+}
+
+#[test]
+fn follower_sums_consecutive_keepalives_of_its_leader() {
+    let (mut node, keepalive) = follower_and_keepalive();
+    let mut busy_time_after = |silence, message: &Message<u64>| {
+        node.now = node.now + silence;
+        node.receive(message.clone());
+        node.raft.peer_busy_time()
+    };
+
+    busy_time_after(GAP, &keepalive);
+    assert_eq!(busy_time_after(GAP, &keepalive), GAP);
+    assert_eq!(busy_time_after(STEP, &keepalive), GAP, "the leader was idle or down");
+
+    let heartbeat = |term, commit| messages::append(term, at(0, 0), &[], commit);
+    assert_eq!(busy_time_after(GAP, &heartbeat(1, 1)), GAP, "an ordinary heartbeat");
+    assert_eq!(busy_time_after(GAP, &heartbeat(0, 0)), GAP, "an earlier term");
+}
+
+#[test]
+fn leader_waits_only_if_its_quorum_is_busy() {
+    let keepalive = follower_and_keepalive().0.keepalive();
+    let mut node = Node::leader();
+    let receive_keepalives = |node: &mut Node, from| {
+        for _ in 0..2 {
+            node.now = node.now + GAP / 2;
+            node.step(Input::Message { from, message: keepalive.clone() });
+        }
+    };
+
+    // Node 2 is idle, and completes a quorum.
+    node.receive_ack(1);
+    receive_keepalives(&mut node, THREE);
+    let is_busy = |node: &Node, now| [TWO, THREE].map(|peer| node.raft.is_peer_busy(peer, now));
+    assert_eq!(is_busy(&node, node.now), [false, true]);
+    assert_eq!(is_busy(&node, node.now + STEP), [false, false], "a silent peer is not busy");
+    assert_eq!(node.raft.peer_busy_time(), Duration::ZERO);
+
+    receive_keepalives(&mut node, TWO);
+    assert_eq!(node.raft.peer_busy_time(), GAP / 2);
+    assert!(!node.sent.iter().any(|(to, _)| *to != TWO), "no follower is idle");
+}
+
+#[test]
+fn node_that_cannot_write_declines_leadership() {
+    let timeout_now = Message::TimeoutNow { term: Term(1) };
+    let (mut full, _) = follower_and_keepalive();
+    full.monitor.is_disk_full = true;
+    full.receive(timeout_now.clone());
+    assert_eq!(full.raft.role(), Role::Follower);
+
+    let (mut rewriting, _) = follower_and_keepalive();
+    rewriting.call(Raft::rewrite_log);
+    rewriting.step(Input::Durable(Token(rewriting.effects.last_token().0 - 1)));
+    rewriting.receive(timeout_now.clone());
+    assert_eq!(rewriting.raft.role(), Role::Follower);
+    rewriting.sync();
+    rewriting.receive(timeout_now);
+    assert_eq!(rewriting.raft.role(), Role::Candidate);
+}
+
+/// A leader whose first entry is durable, and whose second is not.
+fn leader_with_pending_write() -> Node {
+    let mut node = Node::leader();
+    node.sync();
+    node.step(Input::Request(Request::Propose { id: RequestId(1), command: 7 }));
+    node.wake_after(Duration::ZERO);
+    node
+}
+
+/// Followers that cannot commit without the leader could not elect a successor either.
+#[test]
+fn full_leader_yields_only_to_quorum_that_can_write() {
+    for (followers, stays) in [(&[TWO][..], true), (&[TWO, THREE], false)] {
+        let mut node = leader_with_pending_write();
+        node.monitor.is_disk_full = true;
+        assert_eq!(node.outlasts_disk_timeout(followers, u64::MAX), stays, "{followers:?}");
+    }
+}
+
+#[test]
+fn full_leader_stays_while_only_no_ops_wait() {
+    for is_disk_full in [true, false] {
+        let mut node = Node::leader();
+        node.sync();
+        node.monitor.is_disk_full = is_disk_full;
+        for index in [2, 3] {
+            node.call(|raft, cx| assert_eq!(raft.append_no_op(cx), Some(Index(index))));
+        }
+        assert_eq!(node.outlasts_disk_timeout(&[TWO, THREE], u64::MAX), is_disk_full);
+    }
+}
+
+/// The same clean-up may have hit the followers, so their earlier writes prove nothing.
+#[test]
+fn rewriting_leader_yields_only_after_followers_write_again() {
+    for (stored, stays) in [(2, true), (3, false)] {
+        let mut node = leader_with_pending_write();
+        node.call(Raft::rewrite_log);
+        assert_eq!(node.outlasts_disk_timeout(&[TWO, THREE], stored), stays, "up to {stored}");
+    }
 }

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
-use crate::common::Net;
 use crate::common::clients::Completion;
+use crate::common::messages::vote;
+use crate::common::{Net, at};
 use raft_core::parts::AppendResult;
-use raft_core::{Config, Event, Index, Message, Outcome, Refusal, Role, Term};
+use raft_core::{Config, Event, Index, Message, Outcome, Refusal, Request, Role, Term};
 use transport::environment::{Choose, Seeded};
-use transport::{NodeId, Process, Time};
+use transport::{Input, NodeId, Process, Time};
 
 /// Elects node 1, and isolates it with an uncommitted proposal in its log.
 fn isolate_with_proposal(net: &mut Net) -> transport::RequestId {
@@ -314,4 +315,67 @@ fn requests_complete_once_under_leader_churn() {
     }
 
     assert!(kinds.iter().all(|&count| count > 0), "every outcome must occur: {kinds:?}");
+}
+
+#[test]
+fn outcome_timeout_fires_before_any_other_timer() {
+    let mut net = Net::with(3, |config| config.outcome_timeout(Duration::from_millis(10)));
+    net.elect(1);
+    let write = net.propose(1);
+    net.settle_without(1);
+    net.inject(1, 2, vote(2, at(0, 0)));
+
+    net.run_ms(11);
+    assert_eq!(net.completion(write), Some(Completion::Unknown));
+}
+
+/// Each command has 8 bytes. One that exceeds the limit by itself must still be accepted.
+#[test]
+fn open_bytes_max_bounds_buffer_and_uncommitted_log() {
+    for (bytes_max, accepted) in [(4, 1), (16, 2), (20, 2)] {
+        let limit = |config: Config| config.open_bytes_max(bytes_max)?.command_bytes_max(8);
+        let mut net = Net::with(3, |config| limit(config).unwrap());
+        net.elect(1);
+        let writes = [(); 4].map(|()| net.propose(1));
+        let open = writes.iter().filter(|&&write| net.completion(write).is_none());
+        assert_eq!(open.count(), accepted, "within {bytes_max} bytes");
+        assert!(net.node(1).has_buffered_proposals());
+
+        net.settle_without(1);
+        assert!(!net.node(1).has_buffered_proposals());
+        for _ in 0..10 {
+            net.propose(1);
+            net.settle();
+        }
+        assert_eq!(net.log(1).len(), 1 + bytes_max.div_ceil(8), "within {bytes_max} bytes");
+    }
+}
+
+#[test]
+fn disk_timeout_starts_with_first_write_after_idle_period() {
+    let mut net = Net::with(3, |config| config.disk_timeout(Duration::from_secs(1)));
+    net.elect(1);
+    net.run_ms(2_000);
+    net.sync_at_once(false);
+    net.propose(1);
+    for _ in 0..50 {
+        net.run_ms(10);
+        net.sync(2);
+    }
+    assert_eq!((net.role(1), net.term(1)), (Role::Leader, 1));
+    assert_eq!(net.node(1).status().unwritten_bytes, 8);
+}
+
+/// A later leader may overwrite the entry, but not a snapshot that includes it.
+#[test]
+fn snapshot_of_uncommitted_entry_is_rejected() {
+    let mut net = Net::new(3);
+    net.elect(1);
+    net.propose(1);
+    net.settle_without(1);
+
+    let id = net.monitor.clients.begin(1);
+    let request = Request::Snapshot { id, index: Index(2), commands: vec![], is_last: true };
+    net.step(NodeId(1), Input::Request(request)).unwrap();
+    assert!(matches!(net.completion(id), Some(Completion::Refused(Refusal::BadSnapshot, _))));
 }

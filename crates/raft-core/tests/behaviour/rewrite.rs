@@ -2,7 +2,7 @@
 
 use raft_core::{Batch, Config, Event, Index, Message, Record, RecoverError, Request, Term};
 use transport::cluster::Cluster;
-use transport::environment::{Choose, Seeded};
+use transport::environment::{Choose, Scripted, Seeded};
 use transport::{
     Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
@@ -181,4 +181,20 @@ fn ballot_as_checkpoint_excuses_no_other_disorder() {
         let result = recover(tokens);
         assert!(matches!(result, Err(RecoverError::OutOfOrder { .. })), "{tokens:?}: {result:?}");
     }
+}
+
+/// An ordinary checkpoint without commands would restore an empty state over the database.
+#[test]
+fn rewritten_checkpoint_stays_external() {
+    let ordinary = Config::new(IDS[0], [IDS[0]]).unwrap();
+    let position = at(1, 5);
+    let config = ordinary.clone().external_snapshots(position).import_state();
+    let mut lossy =
+        Lossy { raft: Raft::recover(&config, vec![]).unwrap(), period: 0, records: vec![] };
+
+    let (mut choices, mut effects) = (Scripted::default(), Effects::new());
+    let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
+    lossy.call(&mut cx, Raft::rewrite_log);
+    let error = Raft::recover(&ordinary, lossy.records).unwrap_err();
+    assert_eq!(error, RecoverError::ExternalSnapshot { position });
 }

@@ -396,3 +396,52 @@ fn large_read_is_split_into_parts() {
     assert_eq!((net.node(THREE).tasks.len(), &net.node(THREE).staged[..]), (4, &[1, 2][..]));
     net.converge();
 }
+
+#[test]
+fn concurrent_receivers_get_separate_views() {
+    let ids = [1, 2, 3, 4, 5].map(NodeId);
+    let config = |id| {
+        let config = Config::new(id, ids).unwrap().append_entries_max(2).unwrap();
+        config.kept_bytes_max(0).snapshot_transfer_timeout(Duration::from_secs(1))
+    };
+    let mut net = Net { cluster: Cluster::new(ids, config).start().unwrap(), rows: 0 };
+    net.partition(&ids[3..]);
+    net.wake(ONE).unwrap();
+    net.settle().unwrap();
+    net.write(ROWS);
+    net.run_ms(1_100);
+    net.submit(ONE, Action::Compact);
+    assert_eq!(net.node(ONE).raft.log().base(), net.node(ONE).state.position);
+
+    // One receiver stalls in the middle of its transfer.
+    let [.., stalled, healthy] = ids;
+    net.submit(stalled, Action::Pause(true));
+    net.heal();
+    net.until(|net| net.node(healthy).installed == 1);
+    net.submit(stalled, Action::Pause(false));
+    net.until(|net| net.node(stalled).installed == 1);
+    for id in [stalled, healthy] {
+        assert_eq!(net.node(id).state, net.node(ONE).state);
+    }
+}
+
+/// The sender would drop a part that the receiver has only queued.
+#[test]
+fn task_of_abandoned_transfer_acknowledges_nothing() {
+    let mut net = Net::lagging();
+    net.submit(THREE, Action::Pause(true));
+    net.heal();
+    let mut first = wait_for_parts(&mut net, 1).remove(0);
+    net.inject(THREE, ONE, first.clone()).unwrap();
+
+    // The same part begins another transfer: bits 40 to 62 of the offset identify it.
+    let Message::InstallSnapshot { previous, .. } = &mut first else { unreachable!() };
+    previous.0 ^= 1 << 40;
+    net.inject(THREE, ONE, first).unwrap();
+    net.wire.clear();
+
+    for acknowledgements in [0, 1] {
+        net.submit(THREE, Action::Work);
+        assert_eq!(net.take(THREE, ONE).len(), acknowledgements);
+    }
+}

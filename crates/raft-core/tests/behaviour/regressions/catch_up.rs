@@ -292,3 +292,27 @@ fn late_pre_vote_does_not_start_election() {
     net.inject(1, 2, pre_vote_granted(5));
     assert_eq!(net.node(1).leader(), Some(NodeId(3)));
 }
+
+/// The source keeps no `nextIndex`, so the requester must ask again from an earlier entry.
+#[test]
+fn diverged_requester_backtracks() {
+    let mut net = awaiting_catch_up(3, &[1, 2]);
+    let responses = net.inject(1, 2, log_response(3, at(1, 2), &[entry(3, 3)]));
+    assert_eq!(responses, [log_request(3, at(1, 1))]);
+}
+
+/// Two sources could overwrite each other's entries forever, and a dead one must not be awaited.
+#[test]
+fn second_source_is_accepted_once_first_is_silent() {
+    let mut net = awaiting_catch_up(3, &[1]);
+    net.inject(1, 2, log_response(3, at(1, 1), &[entry(2, 2)]));
+    let from_second = log_response(3, at(1, 1), &[entry(3, 2)]);
+
+    net.advance(Duration::from_millis(10));
+    net.inject(1, 3, from_second.clone());
+    assert_eq!(net.log(1), [1, 2]);
+
+    net.advance(Duration::from_secs(1));
+    net.inject(1, 3, from_second);
+    assert_eq!(net.log(1), [1, 3]);
+}

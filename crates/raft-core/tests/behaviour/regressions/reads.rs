@@ -1,9 +1,11 @@
 //! Regression tests for linearizable reads with ReadIndex.
 
+use std::time::Duration;
+
 use crate::common::Net;
 use crate::common::clients::Completion;
 use crate::common::messages::{matched, reply};
-use raft_core::{Index, Refusal, Role};
+use raft_core::{Config, Index, Refusal, Role};
 
 /// Node 1 has just been elected, and its no-op entry is not replicated yet.
 fn fresh_leader(logs: &[&[u64]]) -> Net {
@@ -192,4 +194,42 @@ fn response_to_future_round_is_ignored() {
     assert_eq!(net.completion(read), None);
     net.deliver_all();
     assert_eq!(net.completion(read), Some(Completion::Readable(Index(1))));
+}
+
+#[test]
+fn follower_reads_need_setting_and_leader() {
+    let mut disabled = Net::new(3);
+    disabled.elect(1);
+    let leaderless = Net::with(3, Config::follower_reads);
+
+    for (mut net, is_enabled) in [(disabled, false), (leaderless, true)] {
+        assert_eq!(net.node(2).config().has_follower_reads(), is_enabled);
+        let read = net.read(2);
+        assert!(matches!(net.completion(read), Some(Completion::Refused(Refusal::NotLeader, _))));
+    }
+}
+
+#[test]
+fn lost_read_index_request_is_resent() {
+    let mut net = Net::with(3, Config::follower_reads);
+    net.elect(1);
+    let read = net.read(2);
+    net.flush();
+    net.wire.clear();
+
+    net.advance(Duration::from_millis(100));
+    net.heartbeat(1);
+    net.settle();
+    assert_eq!(net.completion(read), Some(Completion::Readable(Index(1))));
+}
+
+#[test]
+fn lease_read_sends_no_message() {
+    let mut net = Net::with(3, |config| config.lease_reads(10).unwrap());
+    net.run_ms(1_000);
+    let leader = net.leader().unwrap();
+    let read = net.read(leader);
+    net.flush();
+    assert_eq!(net.completion(read), Some(Completion::Readable(Index(1))));
+    assert!(net.wire.is_empty());
 }
