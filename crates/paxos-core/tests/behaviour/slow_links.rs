@@ -303,3 +303,20 @@ fn byte_strings_weigh_their_length() {
     assert_eq!(transport::Bytes::from(vec![0; 300]).weight_bytes(), 300);
     assert_eq!([1_usize.weight_bytes(), 1_isize.weight_bytes()], [8, 8]);
 }
+
+/// A dead peer never sends its receipt, but the others are a write quorum.
+#[test]
+fn dead_peer_does_not_block_next_ballot() {
+    let mut net = start(FAST);
+    net.stop(LAST);
+    net.drop_if(|envelope| matches!(envelope.message, Message::Accepted { .. }));
+    propose(&mut net, PROPOSER);
+    net.run_for(Duration::from_millis(10));
+    assert_eq!(net.running(PROPOSER).unwrap().phase(), Phase::Accepting);
+
+    let ballot = net.running(PROPOSER).unwrap().ballot().unwrap();
+    let refused = Message::Refused { ballot, promised: crate::common::ballot(9, 1) };
+    net.inject(PROPOSER, NODES[1], refused).unwrap();
+    net.run_for(Duration::from_millis(200));
+    assert_eq!(net.running(PROPOSER).unwrap().attempts(), 2);
+}
