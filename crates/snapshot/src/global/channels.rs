@@ -68,3 +68,19 @@ impl<'de, M: Deserialize<'de>> Visitor<'de> for ChannelsVisitor<M> {
         Channels::deserialize(MapAccessDeserializer::new(entries))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde::de::value::MapDeserializer;
+    use serde_json::json;
+
+    use super::*;
+
+    /// Formats such as YAML allow compound keys, and earlier releases wrote them.
+    #[test]
+    fn readable_map_keeps_its_channels() {
+        let map = MapDeserializer::new([(json!([0, 2]), json!([10, 20]))].into_iter());
+        let channels: Result<Channels<u64>, serde_json::Error> = deserialize(map);
+        assert_eq!(channels.unwrap(), [((NodeId(0), NodeId(2)), alloc::vec![10, 20])].into());
+    }
+}

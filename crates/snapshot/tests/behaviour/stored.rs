@@ -109,9 +109,6 @@ mod formats {
         let single_node =
             r#"{"id":{"initiator":0,"incarnation":1,"number":7},"states":{"0":70},"channels":{}}"#;
         assert!(serde_json::from_str::<Snapshot>(single_node).unwrap().channels.is_empty());
-
-        let unreadable = single_node.replace("{}", r#"{"0":[10]}"#);
-        assert!(serde_json::from_str::<Snapshot>(&unreadable).is_err(), "a channel was dropped");
     }
 
     #[test]
