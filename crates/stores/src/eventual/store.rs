@@ -291,6 +291,7 @@ impl EventualStore {
             // This rejection invites a restart, so it waits for the record of the loss.
             Err(refusal @ Refusal::DiskLost) => {
                 cx.emit_after(Event::Refused { request, refusal }, self.newest);
+                self.await_disk(id);
             }
             Err(refusal) => cx.emit_early(Event::Refused { request, refusal }),
         }

@@ -281,10 +281,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     }
 
     fn reject(waiter: Waiter<T::Update>, refusal: Refusal, cx: &mut Context<'_, Self>) {
-        // This rejection invites a restart, so it waits for the record of the loss.
-        let is_disk_lost = refusal == Refusal::Store(eventual::Refusal::DiskLost);
-        let event = Event::Refused { request: waiter.into_request(), refusal };
-        if is_disk_lost { cx.emit(event) } else { cx.emit_early(event) }
+        cx.emit_early(Event::Refused { request: waiter.into_request(), refusal });
     }
 
     /// Passes the computed write or read to the underlying store, and responds once it is durable.
@@ -302,6 +299,13 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             Err(refusal) => refused = Some(Refusal::from(refusal)),
         });
         if let Some(refusal) = refused {
+            // This rejection invites a restart, so it waits for the record of the loss.
+            let is_disk_lost = refusal == Refusal::Store(eventual::Refusal::DiskLost);
+            if is_disk_lost {
+                self.store.await_disk(inner.id());
+                let request = waiter.into_request();
+                return cx.emit_after(Event::Refused { request, refusal }, self.store.newest);
+            }
             return Self::reject(waiter, refusal, cx);
         }
 

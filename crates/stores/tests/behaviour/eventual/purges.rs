@@ -183,6 +183,7 @@ fn detected_disk_loss_rejects_writes() {
     let get = Request::Get { id: RequestId(2), key: "fruit".into() };
     let inputs = vec![message_from(1, message), Input::Request(write()), Input::Request(get)];
     let mut effects = step(&mut fresh, inputs);
+    assert_eq!(fresh.waiting_len(), 2, "both responses count towards `requests_max`");
 
     let mut records = vec![];
     let mut events = vec![];

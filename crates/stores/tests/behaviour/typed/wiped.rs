@@ -50,6 +50,7 @@ fn rejection_waits_until_loss_is_durable() {
     }
     cluster.0.request(NodeId(0), Request::update(ID, "x", 1)).unwrap();
     assert_eq!(rejection(&cluster), None);
+    assert_eq!(cluster.0.running(NodeId(0)).unwrap().store().waiting_len(), 1);
     cluster.0.sync(NodeId(0)).unwrap();
     assert!(rejection(&cluster).is_some());
 }
