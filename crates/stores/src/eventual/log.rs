@@ -88,7 +88,8 @@ impl EventualStore {
     /// Records that the CRDT store's cluster version 1 is in force.
     #[cfg(feature = "codec")]
     pub(super) fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
-        // As in `persist`, the first record lists the members.
+        // As in `persist`, the first record lists the members. Every change is logged in its own
+        // step, so a replica with an empty log has no keys, and fits one record.
         if self.newest == Token::NONE {
             self.write_single_record(self.first_page(), cx);
         }

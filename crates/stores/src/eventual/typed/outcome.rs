@@ -124,7 +124,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let context = read_context(request);
 
         // A value may exceed the size limit as long as its CRDT state does not grow. This also
-        // applies to a value just below the limit, which the write's metadata could push over it.
+        // applies to a value above half the limit, which the write's metadata could push over it.
         let limits = self.store.config.write_limits();
         let may_be_oversized =
             self.is_upgraded() && self.stored_bytes(&request.key) > limits.value_bytes_max / 2;
