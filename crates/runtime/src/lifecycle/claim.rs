@@ -156,6 +156,7 @@ impl Claim {
     }
 
     /// Whether this node is waiting to be added, with no evidence that `other` is in its cluster.
+    /// A node of an earlier link version reports no identity, and never counts as such a joiner.
     pub(super) fn is_unknown_joiner(&self, other: &Self) -> bool {
         let is_joiner = self.stage == Stage::Silent && self.identity.is_some();
         let is_added = other.stage == Stage::Member && other.has_peer;
@@ -163,7 +164,8 @@ impl Claim {
     }
 
     /// Whether this node's committed membership lacks the other node, and is at least as new. An
-    /// older membership may be from before that node was added.
+    /// older membership may be from before that node was added. At commit index 0, the membership
+    /// reflects no entry of the log, so it proves no removal.
     pub(super) const fn has_removed(&self, other: &Self) -> bool {
         self.has_quorum() && self.commit > 0 && self.commit >= other.commit && !self.has_peer
     }

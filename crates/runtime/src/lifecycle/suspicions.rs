@@ -34,6 +34,7 @@ struct Suspicion {
 
 impl Suspicions {
     /// Suspects a peer whose greeting was compared with `mark`. Does nothing if the table is full.
+    /// The peer is then still not admitted: its next greeting counts as a first one again.
     pub(super) fn insert(&mut self, peer: NodeId, nonce: NonZeroU64, mark: Mark, now: Time) {
         if self.0.len() < PEERS_MAX {
             self.0.insert(peer, Suspicion { nonce, mark, until: now + CONFIRM_TIMEOUT });
