@@ -108,7 +108,9 @@ impl<D> Comparisons<D> {
         withholds
     }
 
-    /// Releases the snapshots of a warn-only node, if nothing can commit without them.
+    /// Releases the snapshots of a warn-only node to the other voters, after `WITHHOLDING_MAX`
+    /// without a successor: the cluster may be unable to commit without them. A successor, or
+    /// another leader, ends the release.
     pub(super) fn review_withholding<C, P: Process>(
         &mut self,
         successor: Option<NodeId>,
@@ -124,6 +126,7 @@ impl<D> Comparisons<D> {
             *since = cx.now();
             exempt.clear();
         } else if *since + WITHHOLDING_MAX <= cx.now() && exempt.is_empty() {
+            // Without other voters, `exempt` stays empty. The new wait then spaces the warnings.
             *exempt = other_voters(raft);
             *since = cx.now();
             let text = "no other voter can lead, so this node sends its diverged state to the \

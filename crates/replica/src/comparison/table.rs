@@ -216,6 +216,7 @@ impl<D: Copy + Ord> Table<D> {
             equal.filter(|other| members.voters().contains(&other.node)).count()
         };
 
+        // In a joint configuration, only the new voters count.
         let majority = members.voters().members().count() / 2 + 1;
         if support(row.digest) >= majority {
             row.agreed = row.agreed.max(Some(index));

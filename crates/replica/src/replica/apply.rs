@@ -265,6 +265,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.note_applied(applied, cx);
         }
         if let Some(rest) = batch.slice(index.next(), batch.last()) {
+            // Applying releases no result. Each reply waits for the token of its own `Proposed`.
             self.applier.resume_first(Event::Committed(rest), Token::NONE);
         }
     }
