@@ -223,11 +223,9 @@ fn invalid_configuration_is_rejected() {
     let rejected = |config: Config| {
         let traced = snapshot::trace::Traced::new(snapshot::bank::Bank::new(1), &config.process);
         let process = snapshot::verify::Journaled::new(traced.expect("a member"));
-        Snapshotting::<_, snapshot::verify::Paged<snapshot::trace::Clocked<snapshot::Cloned>>>::new(
-            process, &config,
-        )
-        .is_err()
-            && config.check().is_err()
+        let is_rejected = Node::new(process, &config).is_err();
+        assert_eq!(config.check().is_err(), is_rejected);
+        is_rejected
     };
 
     assert!(!rejected(first.clone()));
