@@ -472,6 +472,7 @@ fn monitor_receives_callbacks_in_order() -> TestResult {
 
 /// Raft's tests of partial partitions would pass vacuously without these graphs.
 #[test]
+#[cfg(feature = "std")]
 fn graphs_with_hub_are_listed_up_to_isomorphism() {
     // Of the 13 connected digraphs on three nodes, 8 have a two-way link (Holland and Leinhardt's
     // triad census: 111D, 111U, 201, 120D, 120U, 120C, 210 and 300).
