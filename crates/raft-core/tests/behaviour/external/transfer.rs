@@ -434,7 +434,7 @@ fn task_of_abandoned_transfer_acknowledges_nothing() {
     let mut first = wait_for_parts(&mut net, 1).remove(0);
     net.inject(THREE, ONE, first.clone()).unwrap();
 
-    // The same part begins another transfer: bits 40 to 62 of the offset identify it.
+    // The same part begins another transfer: in the wire format, bits 40 to 62 identify it.
     let Message::InstallSnapshot { previous, .. } = &mut first else { unreachable!() };
     previous.0 ^= 1 << 40;
     net.inject(THREE, ONE, first).unwrap();
