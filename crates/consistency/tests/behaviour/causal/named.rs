@@ -2,11 +2,12 @@
 //! guarantee, figure 3 of Bouajjani et al. 2017, and edge cases of conversion and verification.
 
 use consistency::causal::{Certificate, check, of_operations, verify};
-use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId, Recorder};
 use consistency::model::{CasRegister, KeyValue, KvInput, KvOutput, RegisterInput, RegisterOutput};
 use consistency::transactions::{Builder, MicroOperation};
 use consistency::verdict::{Consistency, Judgement, NotCheckable, UnknownReason};
 use consistency::{Error, Limits, Value};
+use transport::environment::{Choose, Seeded};
 
 use super::notation::{LEVELS, Op, anomaly, cas, check_ops, failed, history, r, timed_out, w};
 
@@ -569,4 +570,108 @@ fn alternating_reads_violate_monotonic_reads() {
     // Each session has an order of its own.
     let opposite = [&ops[..4], &[r(3, 'x', 2), r(3, 'x', 1), r(3, 'x', 1)]].concat();
     assert!(check_ops(&opposite, MonotonicReads).holds());
+}
+
+/// Two sessions each read some of 200 concurrent writes, and a third hears from both. It may then
+/// miss only the writes that neither has read.
+#[test]
+fn causal_past_is_joined_across_many_sessions() {
+    const WRITERS: u64 = 200;
+    let key = |writer: u64| char::from_u32(0x100 + writer as u32).unwrap();
+    let [first, second, last] = [1, 2, 3].map(|offset| WRITERS + offset);
+    let cases: [(&[u64], &[u64]); 4] =
+        [(&[0, 70], &[1, 71]), (&[0], &[0, 1]), (&[0, 1], &[1]), (&[190], &[3, 130])];
+
+    for (read_by_first, read_by_second) in cases {
+        let mut ops: Vec<Op> = (0..WRITERS).map(|writer| w(writer, key(writer), 1)).collect();
+        ops.extend(read_by_first.iter().map(|&writer| r(first, key(writer), 1)));
+        ops.extend(read_by_second.iter().map(|&writer| r(second, key(writer), 1)));
+        ops.extend([w(first, 'a', 1), w(second, 'b', 1), r(last, 'a', 1), r(last, 'b', 1)]);
+
+        for writer in [0, 1, 3, 62, 70, 71, 130, 190] {
+            let is_known = read_by_first.contains(&writer) || read_by_second.contains(&writer);
+            let ops = [&ops[..], &[r(last, key(writer), 0)]].concat();
+            for level in [Causal, WritesFollowReads] {
+                let is_violated = matches!(check_ops(&ops, level), Judgement::Violated(_));
+                assert_eq!(is_violated, is_known, "{level}: {writer} after {read_by_first:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn deletes_and_swaps_of_keys_count_as_writes() {
+    let old = || KvOutput::Value("old".into());
+    let overwrites = [
+        (KvInput::delete("x"), KvOutput::Done),
+        (KvInput::delete("x"), old()),
+        (KvInput::cas("x", "old", "new"), KvOutput::Done),
+    ];
+
+    for overwrite in overwrites {
+        let steps =
+            [(KvInput::put("x", "old"), KvOutput::Done), overwrite, (KvInput::get("x"), old())];
+        let mut recorder = Recorder::new();
+        for (input, output) in steps.clone() {
+            let call = recorder.invoke(ProcessId(0), input, 0).unwrap();
+            recorder.ok(call, output, 0).unwrap();
+        }
+
+        let history = of_operations(&KeyValue::new(Value::Nil), &recorder.finish()).unwrap();
+        let judgement = check(&history, ReadYourWrites, &Limits::default(), &mut || true);
+        assert!(matches!(judgement, Judgement::Violated(_)), "{steps:?}: {judgement:?}");
+    }
+}
+
+/// The verifier shares no code with the checker, and needs no certificate for these guarantees.
+#[test]
+fn verifier_and_checker_agree_on_session_guarantees() {
+    let mut random = Seeded::new(1);
+    let mut violations = 0;
+    for _ in 0..400 {
+        // Each read returns an arbitrary earlier version of its key.
+        let mut versions = [0, 0];
+        let operation = |_| {
+            let (session, index) = (random.choose(3), random.choose(2) as usize);
+            let key = ['x', 'y'][index];
+            if random.choose(5) < 2 {
+                versions[index] += 1;
+                return w(session, key, versions[index] as i64);
+            }
+            r(session, key, random.choose(versions[index] + 1) as i64)
+        };
+        let ops: Vec<Op> = (0..12).map(operation).collect();
+
+        for level in [ReadYourWrites, MonotonicReads, MonotonicWrites, WritesFollowReads] {
+            let is_violated = check_ops(&ops, level).anomaly().is_some();
+            let verified = verify(&history(&ops), level, &Certificate::ReadByRead);
+            assert_eq!(verified.is_err(), is_violated, "{level}: {ops:?}");
+            violations += usize::from(is_violated);
+        }
+    }
+    assert!((100..1_500).contains(&violations), "{violations}");
+}
+
+#[test]
+fn other_keys_and_failed_operations_overwrite_nothing() {
+    let steps = [
+        (KvInput::put("x", "old"), Some(KvOutput::Value(Value::Nil))),
+        (KvInput::put("y", "other"), Some(KvOutput::Done)),
+        (KvInput::cas("x", "never", "new"), Some(KvOutput::Mismatch)),
+        (KvInput::cas("x", "never", "new"), None),
+        (KvInput::append("x", "er"), None),
+        (KvInput::get("x"), Some(KvOutput::Value("old".into()))),
+    ];
+    let mut recorder = Recorder::new();
+    for (input, output) in steps {
+        let call = recorder.invoke(ProcessId(0), input, 0).unwrap();
+        match output {
+            Some(output) => recorder.ok(call, output, 0).unwrap(),
+            None => recorder.fail(call, 0).unwrap(),
+        }
+    }
+
+    let history = of_operations(&KeyValue::new(Value::Nil), &recorder.finish()).unwrap();
+    let judgement = check(&history, Causal, &Limits::default(), &mut || true);
+    assert!(matches!(judgement, Judgement::Holds(_)), "{judgement:?}");
 }

@@ -203,3 +203,37 @@ fn invalid_name_or_initial_value_is_rejected() {
         assert!(matches!(error, Error::InitialValue { model: "bank", .. }));
     }
 }
+
+#[test]
+fn replay_of_keys_rejects_wrong_order() {
+    let text = br#"{"process":0,"type":"invoke","f":"put","key":"x","value":3}
+{"process":0,"type":"ok","f":"put","key":"x","value":3}
+{"process":1,"type":"invoke","f":"get","key":"x"}
+{"process":1,"type":"ok","f":"get","key":"x","value":3}
+"#;
+    let history = parse(text, Format::JsonLines).unwrap();
+    let object = Object::named("kv", Value::Nil).unwrap();
+    let keys = object.split(&history).unwrap();
+    assert!(!keys.is_empty());
+
+    let Verdict::Holds(mut witness) = keys.check(0, &Limits::default(), &mut || true).verdict
+    else {
+        panic!("the history is sequential");
+    };
+    assert!(keys.replay(&witness).is_ok());
+    witness.orders[0].1.reverse();
+    assert!(keys.replay(&witness).is_err());
+}
+
+#[test]
+fn named_counter_starts_at_its_initial_value() {
+    let text = br#"{"process":0,"type":"invoke","f":"read"}
+{"process":0,"type":"ok","f":"read","value":5}
+"#;
+    let history = parse(text, Format::JsonLines).unwrap();
+    for (initial, holds) in [(Value::from(5), true), (Value::Nil, false)] {
+        let object = Object::named("counter", initial).unwrap();
+        let checked = object.split(&history).unwrap().check(0, &Limits::default(), &mut || true);
+        assert_eq!(checked.verdict.holds(), holds);
+    }
+}

@@ -162,3 +162,17 @@ fn element_status_matches_definition() {
     }
     assert!(lost > 1_000, "{lost}");
 }
+
+#[test]
+fn element_returned_twice_is_reported() {
+    let found = found(&serial(&[Ok(7), Ok(8), Err(&[7, 8, 8])]));
+    assert_eq!(found.repeated, [(OperationId(2), Value::from(8))]);
+}
+
+/// A removed element would be reported as lost.
+#[test]
+fn history_with_removal_is_not_checkable() {
+    let mut history = serial(&[Ok(7), Ok(7), Err(&[])]);
+    history[1].input = SetInput::remove(7);
+    assert!(visibility(&history).is_err());
+}

@@ -236,3 +236,37 @@ fn causal_reverse_requires_earlier_writes() {
     let about = &found(Workload::CausalReverse, &text).faults[0].about;
     assert_eq!(about, "a read contains 2 but not 1, whose write had returned before 2 was written");
 }
+
+/// The checkers skip what they cannot parse, so such an event could hide a violation.
+#[test]
+fn unreadable_operation_is_rejected() {
+    let cases = [
+        (Workload::Kafka, "send", "[[:poll]]", "[[:send 9 [0 1]]]"),
+        (Workload::Kafka, "poll", "[[:send 9 1]]", "[[:poll {}]]"),
+        (Workload::Kafka, "txn", "[[:peek]]", "[[:poll {}]]"),
+        (Workload::Kafka, "send", "[[:send 9 1]]", "[[:send 9 [0]]]"),
+        (Workload::Kafka, "poll", "[[:poll]]", "[[:poll 7]]"),
+        (Workload::Kafka, "txn", "[[:send 9 1] [:poll]]", "[[:send 9 [0 1]] [:poll 7]]"),
+        (Workload::PnCounter, "add", "nil", "nil"),
+        (Workload::PnCounter, "add", "1", "false"),
+        (Workload::PnCounter, "read", "nil", "[7]"),
+        (Workload::CausalReverse, "write", "nil", "nil"),
+        (Workload::CausalReverse, "write", "1", "false"),
+        (Workload::CausalReverse, "read", "nil", "1"),
+    ];
+    for (workload, function, call, response) in cases {
+        let history = parse(done(0, function, call, response).as_bytes(), Format::JepsenEdn);
+        let result = history.and_then(|history| workload.check(&history));
+        assert!(result.is_err(), "{function} {call} {response}");
+    }
+}
+
+#[test]
+fn kafka_transaction_sends_and_polls() {
+    let transaction = |polled: &str| {
+        let response = format!("[[:send \"9\" [nil 2]] [:poll {{\"9\" [{polled}]}}]]");
+        send(0, 1, 0) + &done(1, "txn", "[[:send \"9\" 2] [:poll]]", &response)
+    };
+    assert_eq!(names(Workload::Kafka, &transaction("[0 1] [1 2]")), [""; 0]);
+    assert_eq!(names(Workload::Kafka, &transaction("[0 1] [1 2] [2 1]"))[0], "duplicate");
+}
