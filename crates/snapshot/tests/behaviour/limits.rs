@@ -1,6 +1,6 @@
 //! Tests of resource limits: every limit has a typed outcome, and every request one final event.
 
-use snapshot::{AbortReason, SnapshotEvent, Snapshotting};
+use snapshot::{AbortReason, SnapshotEvent};
 use transport::{NodeId, Process, RequestId};
 
 use crate::sim::{Config, Node, Route, Sim, in_order, mesh, ring, send, take, taken, verify_all};

@@ -130,7 +130,9 @@ fn limit_applies_inside_wrappers() {
 fn limit_covers_longer_sequence_numbers() {
     let report_bytes = Pair::run(1 << 20).largest_frame;
     let mut pair = Pair::<Node>::new(report_bytes, config);
-    for id in 0..300 {
+
+    // After these and a marker, the report is number 251: the first that takes three bytes.
+    for id in 0..249 {
         let transfer = Transfer { id: RequestId(id), to: NODES[0], amount: 0 };
         pair.nodes[1].request(SnapshotRequest::Process(transfer), Time::ZERO).unwrap();
         pair.settle(Time::ZERO);
