@@ -485,7 +485,7 @@ fn due_groups_are_woken_round_robin() {
     }
 
     for _ in 0..300 {
-        cluster.advance(std::time::Duration::from_millis(1));
+        cluster.advance(Duration::from_millis(1));
         // Setting another past deadline must not change the group's position in the queue.
         submit(&mut cluster, groups[0], Action::WakeNow);
         cluster.step(NODE, Input::Wake).unwrap();
@@ -540,7 +540,7 @@ fn record_and_message_encoding_is_stable() {
 fn expired_timer_does_not_block_other_group_flush() {
     let mut cluster = start_cluster(&[A, B]);
     submit(&mut cluster, A, Action::WakeNow);
-    cluster.advance(std::time::Duration::from_millis(1));
+    cluster.advance(Duration::from_millis(1));
     submit(&mut cluster, B, Action::WakeNow);
     assert!(cluster.flush().unwrap());
     assert_eq!(cluster.process(NODE).unwrap().get(B).unwrap().woken, 1);
