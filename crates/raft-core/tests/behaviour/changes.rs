@@ -2,9 +2,10 @@
 
 use crate::common::clients::Completion;
 use crate::common::messages::vote;
-use crate::common::{Net, at, entry, members, records};
+use crate::common::{Net, Raft, at, entry, members, records};
+use raft_core::parts::Checkpoint;
 use raft_core::{Config, ConfigError, Index, Members, Record, Refusal, Term};
-use transport::NodeId;
+use transport::{NodeId, Recover, Stored, Token};
 
 const VOTERS: &[u32] = &[1, 2, 3];
 
@@ -71,6 +72,30 @@ fn recovered_truncation_reverts_only_later_changes() {
     net.replace_disk(1, [records(2, None, &[]), log.into()].concat());
     net.restart(1);
     assert_eq!(net.node(1).members(), Some(&members(VOTERS, &[4])));
+}
+
+/// The checkpoint retains the record of a configuration, but not the entry before it.
+#[test]
+fn overwritten_change_before_checkpoint_stays_reverted() {
+    let checkpoint = Checkpoint {
+        position: at(1, 5),
+        members: members(VOTERS, &[]),
+        commands: Index(0),
+        term: Term(2),
+        vote: None,
+        log_from: Token(1),
+    };
+    let log = [
+        Record::Members { position: at(1, 7), members: members(VOTERS, &[4]).into() },
+        Record::Append(entry(2, 6)),
+        Record::Checkpoint(checkpoint.into()),
+    ];
+
+    let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap().allow_membership_changes();
+    let stored =
+        log.into_iter().zip(1..).map(|(record, token)| Stored { token: Token(token), record });
+    let node = Raft::recover(&config, stored.collect()).unwrap();
+    assert_eq!((node.log().last(), node.members()), (at(2, 6), Some(&members(VOTERS, &[]))));
 }
 
 #[test]
