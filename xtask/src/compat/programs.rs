@@ -72,6 +72,9 @@ impl Tree {
             test.current_dir(dir).env("CARGO_MANIFEST_DIR", dir);
             if name == "long" {
                 test.env("RUST_MIN_STACK", UNOPTIMIZED_STACK_BYTES.to_string());
+            } else if name == "links" {
+                // These simulate so much traffic that an optimized build is worth its time.
+                test = self.cargo(&["test", "--profile", "long", "--test", name], member);
             }
             let run = shell::run(test, Some(PROGRAM_LIMIT))?;
             outcome.add(&run, |test| format!("{name}::{test}"));
