@@ -140,7 +140,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     pauses: Pauses,
     /// The timer for the commands that a leader proposes by itself.
     alarms: Alarms,
-    /// What this node knows about the voters' wall clocks.
+    /// This node's view of the voters' wall clocks.
     wall_clocks: WallClocks,
 
     /// The membership changes that are being checked, and the removed nodes.

@@ -58,11 +58,11 @@ struct Deferred<C> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Applied<R> {
     index: Index,
-    /// What [`Machine::apply`] returned, until the command's request takes it.
+    /// The result of [`Machine::apply`], until the command's request takes it.
     reply: Option<R>,
 }
 
-/// What an applied command means for its request.
+/// The effect of an applied command on its request.
 pub(super) enum CommandResult<R> {
     Reply(R),
     /// The command changed nothing, and the request waits for another state.

@@ -33,7 +33,7 @@ pub(crate) struct OpenRequests<Q, R> {
 /// A request that has not completed.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Open<Q, R> {
-    /// Who receives the result.
+    /// The recipient of the result.
     pub(crate) origin: Origin,
     /// The content of the request.
     pub(crate) ask: Q,
@@ -45,7 +45,7 @@ pub(crate) struct Open<Q, R> {
     stage: Stage<R>,
 }
 
-/// What an open request waits for.
+/// The stage of an open request, which says what it waits for.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Stage<R> {
     /// To be planned or forwarded. Each sweep tries that again. This includes the requests that

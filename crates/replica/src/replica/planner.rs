@@ -70,7 +70,7 @@ struct Probe {
     timer: Timer,
 }
 
-/// What the leader does with a change that it does not reject at once.
+/// The leader's decision on a change that it does not reject at once.
 enum Decision {
     /// Raft changes to this membership.
     Change(Members),

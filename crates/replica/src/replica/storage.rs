@@ -32,7 +32,7 @@ use super::{Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Database, DatabaseFailed, Machine};
 
-/// What the replica knows about the machine's database.
+/// The replica's view of the machine's database.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Storage {
     state: State,
