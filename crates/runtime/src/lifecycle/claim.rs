@@ -132,7 +132,7 @@ impl Claim {
         self.identity.unwrap_or_default().id
     }
 
-    /// Whether a link to this node ends the wait of `waiting` for the other initial members. It
+    /// Whether a link to this node lets `waiting` stop waiting for the other initial members. It
     /// does if this node is already a member, or has reached all of them.
     pub(super) const fn vouches_for(&self, waiting: &Self) -> bool {
         match self.stage {
