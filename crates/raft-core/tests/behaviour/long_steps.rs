@@ -1,5 +1,4 @@
-//! What the step monitor reports: keepalives during a long step, failure detection after it, and a
-//! full disk.
+//! Long steps and full disks: keepalives during a step, and peer and disk failure detection.
 
 use std::time::Duration;
 
