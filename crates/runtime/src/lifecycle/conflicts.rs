@@ -31,11 +31,11 @@
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
 //! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
-//! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder` |
+//! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder`, or `OtherHistory` if its own storage ID is as expected |
 //! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldFolder` |
 //! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
 //! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
-//! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, both exit despite their quorums |
+//! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, and each is alone or has no quorum, both exit. If both have a quorum with further members, neither exits; the link is rejected |
 //!
 //! The exit for an edited member list applies in all three cases of different clusters, and only if
 //! the other node has a quorum.
@@ -129,7 +129,10 @@ impl Pair {
         let is_foreign = own.is_foreign(peer) || is_unproven || are_strangers;
 
         // A cluster without an ID gets one after a forced recovery, so its former members can look
-        // foreign.
+        // foreign. An exclusion keeps the peer's storage ID, so a member of an unrelated cluster is
+        // `Replaced`. A peer that this node has never met has no recorded ID. The only evidence is
+        // then that each has excluded the other, and that counts: two survivors of one cluster must
+        // not both serve clients.
         let has_exclusion = own.exclusion.is_some() || peer.exclusion.is_some();
         let are_both_recovered = own.exclusion.is_some() && peer.exclusion.is_some();
         let were_together =
@@ -188,7 +191,8 @@ impl Pair {
 
     /// Resolves the case in which the peer has lost records that it reported earlier.
     fn after_loss(&self, cause: Response) -> Conflict {
-        // A peer without a log has nothing to lose, and a shared quorum favours neither node.
+        // A peer without a log has nothing to lose, a silent one has no members to form a quorum
+        // with, and a shared quorum favours neither node.
         if self.peer.stage != Stage::Member || self.share_leader() {
             return Conflict::peer(cause);
         }

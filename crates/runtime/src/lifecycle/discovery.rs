@@ -391,7 +391,9 @@ impl Discovery {
         if let Some(owner) = log_owner
             && state.stage.id() != Some(owner)
         {
-            // The node was configured with an ID before.
+            // The log decides the ID, because it holds that node's votes and entries. The file lacks
+            // the ID if the node was configured with it before. A file with another ID does not
+            // describe this log, so nothing in it is kept.
             state = State { token, stage: Stage::Member(owner), ..State::default() };
         }
 
@@ -595,6 +597,7 @@ impl Discovery {
         machine.handle_caller(&query.address, query.list_checksum, query.cluster_id, now);
 
         let lacks_checksum = query.list_checksum == 0;
+        // This node has not been added yet.
         let is_member = false;
         lacks_checksum
             .then(|| Callback { query: machine.query(is_member), caller: query.address.clone() })
