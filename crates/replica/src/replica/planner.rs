@@ -10,7 +10,8 @@
 //! | a learner is added or removed; nothing changes | at once | |
 //! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
 //! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
-//! | the leadership is transferred | the successor has responded recently | `CannotLead` |
+//! | the leadership is transferred to a named voter | it has responded recently | `CannotLead` |
+//! | the leadership is transferred without a target | at once, to [`Replica::successor`] | |
 //! | the version is raised | all members are live, and support it | `HeldBack` |
 //!
 //! # Invariants
@@ -90,8 +91,8 @@ struct Roles {
     learners: BTreeSet<NodeId>,
 }
 
-/// The greatest node ID that is or was in use, besides those that the machine has allocated. A new
-/// ID must exceed both.
+/// The greatest ID of this node, the current members and the initial members. A new ID must exceed
+/// it, and those that the machine has allocated.
 ///
 /// ```
 /// use raft_core::{Config, Raft};
@@ -174,7 +175,8 @@ impl<M: Machine, W> Replica<M, W> {
         self.raft.members_at(index).map_or(Vec::new(), Members::ids)
     }
 
-    /// Whether the latest membership is committed, but the machine has not applied it.
+    /// Whether the latest membership is committed, but the machine has not applied it. Raft
+    /// itself refuses a change while the latest one is uncommitted (`ChangeUnderWay`).
     fn has_unapplied_members(&self) -> bool {
         let unapplied = self.applier.reached().next()..=self.raft.commit_index();
         unapplied.contains(&self.raft.members_since())
@@ -311,6 +313,8 @@ impl<M: Machine, W> Replica<M, W> {
     /// Allows a version once all members are live and support it, and waits until it is in force.
     fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
         if self.machine.rules() >= version && !self.machine.awaits_all_members() {
+            // A wrapping process, such as `service`, may have a version of its own. It checks the
+            // members itself, and reads the operator's request from `may_raise_version`.
             self.agreement.allow(self.raft.term(), version);
             return Decision::Done;
         }
