@@ -93,7 +93,8 @@
 //!
 //! With [`Config::purge_interval`], replicas garbage-collect the tombstones that all of them hold.
 //! Nothing is purged while a member is down, or without that setting. Tombstones count towards
-//! `keys_max` until they are purged. A lost batch is repeated after at least 16 ms per kB and peer.
+//! `keys_max` until they are purged. Purges proceed in batches of keys, and a lost batch is
+//! repeated after at least 16 ms per kB and peer.
 //!
 //! # Anti-entropy
 //!
@@ -131,8 +132,10 @@
 //! Members are trusted, and clients are not. A context is accepted if its counters for other nodes
 //! are known or at most 2⁶², and its counter for this node does not exceed the node's last write of
 //! the key, or of any purged key. A forged context can discard writes of its key, including future
-//! ones, but has no other effect. Counters go up to 2⁶³, so no context can exhaust one. Every
-//! replica accepts such counters from a member, so replicas still converge.
+//! ones. If that key is purged, the nodes number their writes of new keys above the forged
+//! counters, and a replica may reject the context of such a write until it has received it. Counters
+//! go up to 2⁶³, so no context can exhaust one. Every replica accepts such counters from a member,
+//! so replicas still converge.
 //!
 //! # Invariants
 //!

@@ -83,7 +83,8 @@ impl InFlight {
     /// peers too.
     pub(super) fn insert_received(&mut self, key: &Bytes, bytes: usize, now: Time) {
         for link in self.links.values_mut() {
-            // Further writes do not prolong the wait, because their node may not reach this peer.
+            // Further writes do not wait for a later probe, because their node may not reach this
+            // peer.
             if link.enqueue(bytes, now) {
                 link.items.entry(Item::Versions(key.clone())).or_insert(link.probe_next);
             }
@@ -111,6 +112,7 @@ impl InFlight {
         {
             link.items.retain(|_, probe| *probe > number);
             if link.items.is_empty() {
+                // The reply shows that the link has drained, sooner than the slowest link would.
                 link.idle_at = now;
             }
         }

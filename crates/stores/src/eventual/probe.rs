@@ -12,6 +12,10 @@
 //!
 //! A node of release 0.1.3 or earlier takes a probe for a range that differs. It therefore gives
 //! the same reply, unless it is busy with another partner.
+//!
+//! Nothing reserves [`PREFIX`]. A real comparison looks like a reply only if clients have stored
+//! keys with it, and those bound its only range. It is then ignored like a lost message, and may
+//! settle items early, which only causes a redundant repair.
 
 use alloc::vec;
 
