@@ -8,7 +8,7 @@ use transport::NodeId;
 
 /// A state machine command: the payload of a log entry.
 ///
-/// Raft needs only a command's *weight*, an estimate of its encoded size, to bound messages and
+/// Raft needs only a command's *weight*, an upper bound on its encoded size, to limit messages and
 /// records. The default is `size_of_val`, so override it for a type that contains strings, bytes or
 /// lists. An environment that can measure records, such as the `runtime` crate, corrects an
 /// underestimate at the cost of smaller batches, unless a wrapper changes the record type.
