@@ -19,7 +19,8 @@ use transport::NodeId;
 
 use crate::message::Attempt;
 
-/// How many sender incarnations a leader serves in one term.
+/// How many incarnations of one node a leader serves in one term. The limit is per node, so that a
+/// restart loop does not lock out the healthy nodes.
 const INCARNATIONS_MAX: usize = 1 << 16;
 
 /// How many of the newest incarnations keep their missing numbers, and how many each keeps.
@@ -51,15 +52,15 @@ pub(super) struct Received {
     first_term: u64,
     /// The term that `numbers` belongs to. It only grows.
     term: u64,
-    /// The numbers that each sender has used in that term. No sender is forgotten within a term,
-    /// because copies of its requests would then be executed again.
-    numbers: BTreeMap<Sender, Numbers>,
-    /// The newest keys of `numbers`, the oldest first. There are at most [`RECENT_MAX`].
+    /// The numbers that each sender has used in that term, by node and incarnation. No sender is
+    /// forgotten within a term, because copies of its requests would then be executed again.
+    numbers: BTreeMap<NodeId, BTreeMap<u64, Numbers>>,
+    /// The newest senders in `numbers`, the oldest first. There are at most [`RECENT_MAX`].
     recent: VecDeque<Sender>,
 }
 
 /// A node between one start and the next. Its numbers begin at 1 again after a restart.
-#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Sender {
     node: NodeId,
     incarnation: u64,
@@ -131,20 +132,44 @@ impl Received {
             self.recent.clear();
         }
 
-        let sender = Sender { node: from, incarnation: attempt.incarnation };
-        if !self.numbers.contains_key(&sender) {
-            if self.numbers.len() == INCARNATIONS_MAX {
-                return false;
-            }
-
-            // An old incarnation has usually ended, and would keep its gaps forever.
-            if self.recent.len() == RECENT_MAX
-                && let Some(oldest) = self.recent.pop_front()
-            {
-                self.numbers.entry(oldest).or_default().missing.clear();
-            }
-            self.recent.push_back(sender);
+        let incarnations = self.numbers.entry(from).or_default();
+        if let Some(numbers) = incarnations.get_mut(&attempt.incarnation) {
+            return numbers.insert(attempt.number);
         }
-        self.numbers.entry(sender).or_default().insert(attempt.number)
+        if incarnations.len() == INCARNATIONS_MAX {
+            return false;
+        }
+
+        // An old incarnation has usually ended, and would keep its gaps forever.
+        if self.recent.len() == RECENT_MAX
+            && let Some(oldest) = self.recent.pop_front()
+        {
+            self.numbers_of(oldest).missing.clear();
+        }
+        let sender = Sender { node: from, incarnation: attempt.incarnation };
+        self.recent.push_back(sender);
+        self.numbers_of(sender).insert(attempt.number)
+    }
+
+    fn numbers_of(&mut self, sender: Sender) -> &mut Numbers {
+        self.numbers.entry(sender.node).or_default().entry(sender.incarnation).or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn restart_loop_locks_out_only_its_node() {
+        let (unstable, healthy) = (NodeId(1), NodeId(2));
+        let first_of = |incarnation| Attempt { term: 1, incarnation, number: 1, ticket: 1 };
+        let mut received = Received::default();
+        let limit = INCARNATIONS_MAX as u64;
+        assert!((0..limit).all(|incarnation| received.is_first(unstable, &first_of(incarnation))));
+
+        assert!(!received.is_first(unstable, &first_of(limit)));
+        assert!(received.is_first(healthy, &first_of(0)));
+        assert!(!received.is_first(healthy, &first_of(0)));
     }
 }
