@@ -35,7 +35,8 @@ impl Identity {
         let Config { waits_for_initial_members, stays_learner, .. } = *config;
 
         // Any later configuration shows that the addition was committed. A node that stays a
-        // learner may never see one, and must still learn of its removal.
+        // learner may never see one, and must still learn of its removal. For such a node, an
+        // addition that never commits can therefore look like a removal.
         let own = raft.config().id();
         let previous = raft.members_at(Index(raft.members_since().0.saturating_sub(1)));
         let is_addition_uncertain = !stays_learner
@@ -57,8 +58,8 @@ impl Identity {
     /// The view that peers compare with theirs.
     pub(super) fn standing<T>(&self, raft: &Raft<T>) -> ClusterIdentity {
         let commit = raft.commit_index();
-        // After a restart, the commit index may predate this node's addition. Prefer the recovered
-        // membership entry, unless it has since been truncated.
+        // After a restart, the commit index may predate this node's addition. Until it reaches the
+        // recovered membership entry, or what a truncation has left, use the latest membership.
         let recovered_index = self.recovered_change.min(raft.members_since());
         let uses_recovered = commit < recovered_index;
         let uses_latest = uses_recovered || commit == Index(0);

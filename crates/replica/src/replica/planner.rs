@@ -19,6 +19,8 @@
 //! - A rejected change has appended nothing.
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
+//! - Every planned membership has majority quorums, which the probe assumes. Even a request that
+//!   changes no voter therefore replaces another quorum system, and does so without a probe.
 //! - A `Join` is decided only when the machine has applied every committed removal.
 //!
 //! # Timeout
@@ -313,8 +315,9 @@ impl<M: Machine, W> Replica<M, W> {
     /// Allows a version once all members are live and support it, and waits until it is in force.
     fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
         if self.machine.rules() >= version && !self.machine.awaits_all_members() {
-            // A wrapping process, such as `service`, may have a version of its own. It checks the
-            // members itself, and reads the operator's request from `may_raise_version`.
+            // Nothing is left to raise, so no member is probed. The request is still recorded for a
+            // wrapping process that has a version of its own, but does not implement
+            // `awaits_all_members`. It reads `may_raise_version`, and checks the members itself.
             self.agreement.allow(self.raft.term(), version);
             return Decision::Done;
         }
