@@ -31,11 +31,13 @@
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
 //! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
-//! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder`, or `OtherHistory` if its own storage ID is as expected |
+//! | one node has an unexpected storage ID | that node, if it has no log, or only the other has a quorum: `OtherFolder`. The other node, if it alone has no quorum: `OtherHistory`. Otherwise neither |
 //! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldFolder` |
 //! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
 //! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
 //! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, and each is alone or has no quorum, both exit. If both have a quorum with further members, neither exits; the link is rejected |
+//!
+//! The rules that only reject a link to a silent or new node are applied in `identity.rs`.
 //!
 //! The exit for an edited member list applies in all three cases of different clusters, and only if
 //! the other node has a quorum.
