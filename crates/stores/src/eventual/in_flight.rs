@@ -27,7 +27,7 @@ use crate::flow::transmission_ns;
 
 /// The backlog from which items are tracked: half a second on the slowest supported link.
 const BACKLOG_BYTES_MIN: usize = 32 << 10;
-/// The maximum number of tracked items, of which each peer has an equal share.
+/// The maximum number of tracked items, which is divided by the number of members.
 const ITEMS_MAX: usize = 1 << 17;
 
 /// Something that is sent to a peer, and that a timeout would otherwise repeat.

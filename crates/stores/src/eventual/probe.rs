@@ -63,7 +63,7 @@ impl<'a> Probe<'a> {
 
     /// The key whose fetch the sender has answered with this probe; `None` for a reply. A probe
     /// that answers no fetch, or omits a key that is too long, gives the empty key, because the
-    /// encoding is the same.
+    /// encoding is the same. The CRDT store then repeats its fetch.
     #[cfg(feature = "codec")]
     pub(super) fn fetched_key(&self) -> Option<transport::Bytes> {
         let key = &self.span.from[PREFIX.len() + size_of::<u64>()..];
