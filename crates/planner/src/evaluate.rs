@@ -42,10 +42,11 @@ impl Plan {
     /// [`compare`](Self::compare).
     pub fn evaluate(&self, candidate: &Candidate, run: Option<&Run<'_>>) -> Outcome {
         let (mut unknown, mut notes) = (Vec::new(), self.notes(candidate));
-        let mut latency_note = None;
+        // Notes that the normal text output omits.
+        let mut details = Vec::new();
         let (cost, infeasible) = match cost(self, candidate, &mut notes) {
             CostResult::Known(cost, note) => {
-                latency_note = note;
+                details.extend(note);
                 (Some(cost), None)
             }
             CostResult::Infeasible(reason) => (None, Some(reason)),
@@ -71,7 +72,7 @@ impl Plan {
             facts,
             cost,
             infeasible,
-            timing: timing(self, candidate, &mut unknown, &mut notes),
+            timing: timing(self, candidate, &mut unknown, &mut notes, &mut details),
             stale_reads_from: stale_reads(self, candidate),
             unknown,
             notes,
@@ -79,7 +80,7 @@ impl Plan {
         };
 
         outcome.notes_of_figures = outcome.notes.len();
-        outcome.notes.extend(latency_note);
+        outcome.notes.extend(details);
         partitions::add(self, candidate, run, &mut outcome);
         outcome
     }

@@ -48,12 +48,14 @@ const ERROR_MIN: f64 = 1e-8;
 /// The maximum chain length. Each hop adds a convolution.
 const CHAIN_MAX: usize = 16;
 
-/// Staleness and latency, if the plan gives message delays.
+/// Staleness and latency, if the plan gives message delays. `details` receives the notes on figures
+/// that the normal text output omits.
 pub(crate) fn timing(
     plan: &Plan,
     candidate: &Candidate,
     unknown: &mut Vec<String>,
     notes: &mut Vec<String>,
+    details: &mut Vec<String>,
 ) -> Option<Timing> {
     let settings = plan.staleness.as_ref()?;
     if candidate.kind == Kind::Chain && candidate.nodes.len() > CHAIN_MAX {
@@ -67,7 +69,7 @@ pub(crate) fn timing(
     let is_size_based = candidate.kind == Kind::Partial
         || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && reads_contact_only_r;
     let result = match candidate.counts.filter(|_| is_size_based) {
-        Some((r, w)) => size_based_timing(plan, candidate, settings, r, w, notes),
+        Some((r, w)) => size_based_timing(plan, candidate, settings, r, w, details),
         None => round_trip_timing(plan, candidate, settings),
     };
 

@@ -89,7 +89,9 @@ fn bound_on_versions_is_valid_and_zero_only_if_replicas_differ() {
         assert!(bounds["1"] <= timing.consistent_at["0"] + margin(0.5));
         assert!(bounds.keys().eq(["1", "10", "2", "3", "5"]));
         assert_eq!(bounds["1"] > 0.0, is_uniform);
-        assert_eq!(outcome.notes.iter().any(|note| note.contains("k versions")), !is_uniform);
+        let note = outcome.notes.iter().position(|note| note.contains("k versions"));
+        assert_eq!(note.is_some(), !is_uniform);
+        assert!(note.is_none_or(|index| index >= outcome.notes_of_figures));
 
         let mut random = Random::new(1);
         let mut quorum = || sites.quorum(size, &mut random);
