@@ -14,7 +14,7 @@ use crate::Machine;
 /// taken effect, so it can be retried after any error.
 ///
 /// A membership change always results in majority quorums, also if the cluster was created with
-/// weights or flexible quorums.
+/// weights or flexible quorums. In such a cluster, request one only while a majority is running.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ClusterChange {

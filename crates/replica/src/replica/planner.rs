@@ -19,8 +19,8 @@
 //! - A rejected change has appended nothing.
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
-//! - Every planned membership has majority quorums, which the probe assumes. Even a request that
-//!   changes no voter therefore replaces another quorum system, and does so without a probe.
+//! - Every planned membership has majority quorums, which the probe assumes. So even adding a learner
+//!   replaces weighted or flexible quorums by majorities, without a probe.
 //! - A `Join` is decided only when the machine has applied every committed removal.
 //!
 //! # Timeout
