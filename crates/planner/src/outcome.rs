@@ -69,7 +69,7 @@ pub struct Outcome {
     /// Assumptions and caveats.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// The number of leading `notes` that are not about the partition matrix.
+    /// The number of leading `notes` that the normal text output prints.
     #[serde(skip)]
     pub notes_of_figures: usize,
 }

@@ -285,7 +285,7 @@ pub enum Refusal {
     /// environment's frame size.
     #[error("a command of {bytes} bytes is larger than the {bytes_max} allowed")]
     TooLarge {
-        /// The command's weight: its estimated size in bytes.
+        /// The command's weight: an upper bound on its size in bytes.
         bytes: usize,
         /// The limit.
         bytes_max: usize,

@@ -133,9 +133,9 @@
 //! are known or at most 2⁶², and its counter for this node does not exceed the node's last write of
 //! the key, or of any purged key. A forged context can discard writes of its key, including future
 //! ones. If that key is purged, the nodes number their writes of new keys above the forged
-//! counters, and a replica may reject the context of such a write until it has received it. Counters
-//! go up to 2⁶³, so no context can exhaust one. Every replica accepts such counters from a member,
-//! so replicas still converge.
+//! counters. If a counter then exceeds 2⁶², a replica rejects that write's context until the write
+//! has reached it. Counters go up to 2⁶³, so no context can exhaust one. Every replica accepts such
+//! counters from a member, so replicas still converge.
 //!
 //! # Invariants
 //!

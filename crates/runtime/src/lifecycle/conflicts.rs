@@ -31,7 +31,7 @@
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
 //! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
-//! | one node has an unexpected storage ID | that node, if it has no log, or only the other has a quorum: `OtherFolder`. The other node, if it alone has no quorum: `OtherHistory`. Otherwise neither |
+//! | one node has an unexpected storage ID | that node, if it is silent or has no log, or if only the other has a quorum: `OtherFolder`. The other node, if it alone has no quorum: `OtherHistory`. Otherwise neither |
 //! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldFolder` |
 //! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
 //! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
