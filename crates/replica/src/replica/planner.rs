@@ -178,7 +178,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Whether the latest membership is committed, but the machine has not applied it. Raft
-    /// itself refuses a change while the latest one is uncommitted (`ChangeUnderWay`).
+    /// itself rejects a change while the latest one is uncommitted (`ChangeUnderWay`).
     fn has_unapplied_members(&self) -> bool {
         let unapplied = self.applier.reached().next()..=self.raft.commit_index();
         unapplied.contains(&self.raft.members_since())
