@@ -2,9 +2,10 @@
 //!
 //! The formula of [`Versions`] needs each write to be acknowledged by a uniformly random quorum.
 //! A client's quorum consists of its nearest replicas, so that holds only if the replicas are
-//! interchangeable. Otherwise writers and readers may always use disjoint quorums, unless a read
-//! chooses its replicas at random. The formula then holds for one version, but not for more,
-//! because all k writes may have used the same quorum.
+//! interchangeable, or if a write needs one replica and each is equally likely to be the nearest.
+//! Otherwise writers and readers may always use disjoint quorums, unless a read chooses its
+//! replicas at random. The formula then holds for one version, but not for more, because all k
+//! writes may have used the same quorum.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +30,9 @@ pub(super) fn lower_bounds(
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<String, f64>, StalenessError> {
     let versions = Versions::of(quorums)?;
-    if has_interchangeable_replicas(network) {
+    if has_interchangeable_replicas(network)
+        || quorums.write() == 1 && has_equally_near_replicas(network)
+    {
         return Ok(VERSIONS.map(|k| (k.to_string(), versions.within_probability(k))).into());
     }
 
@@ -56,5 +59,32 @@ fn has_interchangeable_replicas(network: &Network) -> bool {
             swapped.links.swap(at - 1, at);
             (share_like(&swapped) - share_like(home)).abs() < SHARE_TOLERANCE
         })
+    })
+}
+
+/// Whether the writers, taken together, see each replica in the same way: with the same delays to
+/// it, and the same delays to the others in any order. Equal zones with equally busy clients do.
+fn has_equally_near_replicas(network: &Network) -> bool {
+    let homes = network.homes();
+    homes.iter().all(|home| {
+        let alike: Vec<&Home> = homes.iter().filter(|other| has_same_links(home, other)).collect();
+        home.links.iter().all(|link| {
+            let share_at = |replica: usize| -> f64 {
+                let seeing = alike.iter().filter(|other| other.links[replica] == *link);
+                seeing.map(|other| other.write_weight).sum()
+            };
+            let first_share = share_at(0);
+            let mut differences =
+                (1..home.links.len()).map(|at| (share_at(at) - first_share).abs());
+            differences.all(|difference| difference < SHARE_TOLERANCE)
+        })
+    })
+}
+
+/// Whether two homes have the same links, in any order.
+fn has_same_links(one: &Home, other: &Home) -> bool {
+    one.links.iter().all(|link| {
+        let count = |home: &Home| home.links.iter().filter(|it| *it == link).count();
+        count(one) == count(other)
     })
 }

@@ -80,6 +80,9 @@ fn bound_on_versions_is_valid_and_zero_only_if_replicas_differ() {
         (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2] }, 1, true),
         (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2, 2] }, 1, false),
         (Sites { delays: EQUAL, replicas: &[0, 0, 1, 1, 2, 2], clients: &[0, 1, 2] }, 2, false),
+        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 1, 2, 2], clients: &[0, 1, 2] }, 1, true),
+        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 2], clients: &[0, 1, 2] }, 1, false),
+        (SKEWED, 1, false),
         (SKEWED, 2, false),
     ];
     for (sites, size, is_uniform) in cases {
