@@ -261,8 +261,8 @@ pub struct Timing {
     /// The probability that a read sees a write, keyed by the milliseconds since the write.
     pub consistent_at: BTreeMap<String, f64>,
     /// k-staleness: a lower bound on the probability that a read sees one of the last k versions,
-    /// keyed by k. It is lower, or zero, if delays favour some quorums, and absent if all quorums
-    /// intersect.
+    /// keyed by k, if each write comes from a random client. It is lower, or zero, where unequal
+    /// delays may favour some quorums, and absent if all quorums intersect.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub consistent_within_versions: BTreeMap<String, f64>,
     /// The time after a write from which 99.9 % of reads see it.

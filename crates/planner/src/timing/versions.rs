@@ -1,8 +1,13 @@
 //! k-staleness: a lower bound on the probability that a read sees one of the last k versions.
 //!
-//! The formula of [`Versions`] needs each write to be acknowledged by a uniformly random quorum.
-//! A client's quorum consists of its nearest replicas, so that holds only if the replicas are
-//! interchangeable, or if a write needs one replica and each is equally likely to be the nearest.
+//! The formula of [`Versions`] assumes that each write is acknowledged by a uniformly random
+//! quorum. Here each write comes from a random client, and its quorum consists of that client's
+//! nearest replicas. The formula is still known to hold in two cases:
+//!
+//! - The replicas are interchangeable, so every write quorum is equally likely.
+//! - A read or a write needs only one replica, and every replica is equally likely to be in a write
+//!   quorum.
+//!
 //! Otherwise writers and readers may always use disjoint quorums, unless a read chooses its
 //! replicas at random. The formula then holds for one version, but not for more, because all k
 //! writes may have used the same quorum.
@@ -30,8 +35,9 @@ pub(super) fn lower_bounds(
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<String, f64>, StalenessError> {
     let versions = Versions::of(quorums)?;
+    let has_single_replica_quorum = quorums.read() == 1 || quorums.write() == 1;
     if has_interchangeable_replicas(network)
-        || quorums.write() == 1 && has_equally_near_replicas(network)
+        || has_single_replica_quorum && has_equally_near_replicas(network)
     {
         return Ok(VERSIONS.map(|k| (k.to_string(), versions.within_probability(k))).into());
     }

@@ -76,17 +76,23 @@ fn margin(probability: f64) -> f64 {
 
 #[test]
 fn bound_on_versions_is_valid_and_zero_only_if_replicas_differ() {
+    const PAIRS: Sites =
+        Sites { delays: EQUAL, replicas: &[0, 0, 1, 1, 2, 2], clients: &[0, 1, 2] };
     let cases = [
-        (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2] }, 1, true),
-        (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2, 2] }, 1, false),
-        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 1, 2, 2], clients: &[0, 1, 2] }, 2, false),
-        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 1, 2, 2], clients: &[0, 1, 2] }, 1, true),
-        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 2], clients: &[0, 1, 2] }, 1, false),
-        (SKEWED, 1, false),
-        (SKEWED, 2, false),
+        (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2] }, (1, 1), true),
+        (Sites { delays: EQUAL, replicas: &[0, 1, 2], clients: &[0, 1, 2, 2] }, (1, 1), false),
+        (PAIRS, (1, 1), true),
+        (PAIRS, (1, 2), true),
+        (PAIRS, (1, 4), true),
+        (PAIRS, (3, 1), true),
+        (PAIRS, (2, 2), false),
+        (Sites { delays: EQUAL, replicas: &[0, 0, 1, 2], clients: &[0, 1, 2] }, (1, 1), false),
+        (SKEWED, (1, 1), false),
+        (SKEWED, (1, 2), false),
+        (SKEWED, (2, 2), false),
     ];
-    for (sites, size, is_uniform) in cases {
-        let outcome = sites.evaluate(&format!("protocol = 'partial', r = {size}, w = {size}"));
+    for (sites, (read, write), is_uniform) in cases {
+        let outcome = sites.evaluate(&format!("protocol = 'partial', r = {read}, w = {write}"));
         let timing = outcome.timing.unwrap();
         let bounds = timing.consistent_within_versions;
         assert!(bounds["1"] <= timing.consistent_at["0"] + margin(0.5));
@@ -97,8 +103,9 @@ fn bound_on_versions_is_valid_and_zero_only_if_replicas_differ() {
         assert!(note.is_none_or(|index| index >= outcome.notes_of_figures));
 
         let mut random = Random::new(1);
-        let mut quorum = || sites.quorum(size, &mut random);
-        let hits = (0..TRIALS).filter(|_| (quorum() | quorum()) & quorum() != 0).count();
+        let mut quorum = |size| sites.quorum(size, &mut random);
+        let is_hit = |_: &usize| (quorum(write) | quorum(write)) & quorum(read) != 0;
+        let hits = (0..TRIALS).filter(is_hit).count();
         assert!(bounds["2"] <= hits as f64 / TRIALS as f64 + margin(0.5));
     }
 }
