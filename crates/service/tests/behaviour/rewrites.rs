@@ -55,6 +55,16 @@ fn block_rewrite(cluster: &Cluster, id: u32, room: u64) -> Moved {
     Moved { source, target }
 }
 
+/// Like `block_rewrite`, for a log that may still be writing a snapshot. That can use up the room,
+/// and a rewrite skips one name, so this blocks two. Returns the blocking files.
+fn block_growing_log(cluster: &Cluster, id: u32, room: u64) -> [PathBuf; 2] {
+    let Moved { target, .. } = block_rewrite(cluster, id, room);
+    let blocked: u64 = target.file_stem().unwrap().to_str().unwrap().parse().unwrap();
+    let next = segment(cluster, id, blocked + 1);
+    fs::hard_link(&target, &next).unwrap();
+    [target, next]
+}
+
 fn await_blocked(node: &Node<Texts>) {
     wait("the waiting rewrite", || node.status().is_segment_missing && node.status().is_disk_full);
 }
@@ -104,7 +114,7 @@ fn check_waiting_rewrites(size: u32, seconds: u32) {
     nodes.iter().for_each(|node| assert_eq!(count(node), MEBIBYTES));
     let term = nodes[0].status().term;
 
-    let moved: Vec<_> = (0..size).map(|id| block_rewrite(&cluster, id, 2)).collect();
+    let blockers: Vec<_> = (0..size).flat_map(|id| block_growing_log(&cluster, id, 2)).collect();
     nodes.iter().for_each(await_blocked);
     for _ in 0..seconds {
         thread::sleep(Duration::from_secs(1));
@@ -117,7 +127,7 @@ fn check_waiting_rewrites(size: u32, seconds: u32) {
         assert_eq!(node.status().term, term);
     }
 
-    moved.iter().for_each(|moved| fs::remove_file(&moved.target).unwrap());
+    blockers.iter().for_each(|blocker| fs::remove_file(blocker).unwrap());
     let is_mended =
         |node: &Node<Texts>| !(node.status().is_segment_missing || node.status().is_disk_full);
     wait("the rewrites", || nodes.iter().all(is_mended));
