@@ -39,7 +39,7 @@ pub(super) struct Dependency {
     pub(super) req: String,
     kind: Option<String>,
     optional: bool,
-    uses_default_features: bool,
+    pub(super) uses_default_features: bool,
     pub(super) features: Vec<String>,
     pub(super) path: Option<PathBuf>,
 }

@@ -35,6 +35,14 @@ const IMPORTED: [&str; 9] = [
 const BINARIES: [&str; 5] =
     ["concord", "concord-harness", "concord-models", "concord-server", "concord-testbed"];
 
+/// How the members of the release, taken together, depend on a third-party crate.
+#[derive(Default)]
+struct Import<'a> {
+    version: &'a str,
+    features: BTreeSet<&'a String>,
+    uses_default_features: bool,
+}
+
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let mut exists = Command::new("git");
     exists.args(["cat-file", "-e", NEWEST]).current_dir(&workspace.root);
@@ -94,19 +102,20 @@ fn manifest(workspace: &Workspace, earlier: &EarlierWorkspace) -> String {
         let _ = writeln!(manifest, "{} = {{ path = {path}, features = {features} }}", member.name);
     }
 
-    // Each third-party crate gets all features that any member enabled.
-    let mut imported = BTreeMap::<&str, (&str, BTreeSet<&String>)>::new();
+    // Each third-party crate gets all features that any member enabled, including its default ones.
+    let mut imported = BTreeMap::<&str, Import<'_>>::new();
     for dependency in earlier.members.iter().flat_map(|member| &member.dependencies) {
         if dependency.path.is_none() && IMPORTED.contains(&dependency.name.as_str()) {
-            let entry = imported.entry(&dependency.name).or_default();
-            entry.0 = &dependency.req;
-            entry.1.extend(&dependency.features);
+            let import = imported.entry(&dependency.name).or_default();
+            import.version = &dependency.req;
+            import.features.extend(&dependency.features);
+            import.uses_default_features |= dependency.uses_default_features;
         }
     }
-    for (name, (version, features)) in imported {
+    for (name, Import { version, features, uses_default_features: defaults }) in imported {
         let (version, features) = (json!(version), json!(features));
         let settings = format!("version = {version}, features = {features}");
-        let _ = writeln!(manifest, "{name} = {{ {settings}, default-features = false }}");
+        let _ = writeln!(manifest, "{name} = {{ {settings}, default-features = {defaults} }}");
     }
 
     // The programs test for features of the package that they came from.
