@@ -308,6 +308,15 @@ fn read_quorum_ignores_delayed_heartbeat() {
     assert_raft_passes("delayed-heartbeat", "--nodes 3 --clients 1 --seed 179869915345878");
 }
 
+/// Anti-entropy needs five seconds after the last operation to reach every replica.
+#[test]
+fn convergence_check_of_crdts_allows_for_slow_exchanges() {
+    let line = "sim --protocol counter --nodes 7 --clients 20 --ops 100 \
+                --faults loss,duplicate,reorder,delay --seed 179903373587112";
+    let output = concord(&temp_dir("slow-exchanges"), &Vec::from_iter(line.split(' ')));
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
 fn assert_raft_passes(name: &str, options: &str) {
     let arguments = ["sim", "--protocol", "raft"].into_iter().chain(options.split(' '));
     let output = concord(&temp_dir(name), &arguments.collect::<Vec<_>>());

@@ -32,6 +32,10 @@ use self::keys::KEYS;
 use crate::error::TestbedError;
 use crate::sim::rows;
 
+/// The time for the replicas to become equal. After a slow response, an exchange can occupy a
+/// replica for 16 intervals of up to 200 ms, and a replica may need more than one.
+pub(super) const SETTLING: Duration = Duration::from_secs(9);
+
 /// The eventually consistent key-value store.
 pub(crate) struct Eventual;
 

@@ -13,7 +13,6 @@ mod observed;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::log_bound::LogBound;
@@ -32,14 +31,11 @@ pub(crate) use self::causal::Causal;
 pub(crate) use self::counter::Counters;
 pub(crate) use self::observed::{Maps, Registers, Sets};
 use super::eventual::keys::{self, KEYS};
-use super::eventual::{Eventual, Limits};
+use super::eventual::{Eventual, Limits, SETTLING};
 use crate::error::TestbedError;
 
 /// Few seeds suffice, because the `eventual` campaign covers the shared replication layer.
 const SEEDS: u64 = 300;
-/// The time for replicas to converge after the last write: over ten times the longest exchange
-/// interval.
-const SETTLING: Duration = Duration::from_secs(4);
 
 /// Room for any CRDT of a run, with its token.
 const CRDT_BYTES_MAX: usize = 1 << 16;

@@ -222,9 +222,7 @@ impl Dialogue for StoreClients {
     type Operation = Pending;
 
     const TIMEOUT: Option<Duration> = None;
-    /// The time for the replicas to become equal. After a slow response, an exchange can occupy a
-    /// replica for 16 intervals of up to 200 ms, and a replica may need more than one.
-    const SETTLING: Option<Duration> = Some(Duration::from_secs(9));
+    const SETTLING: Option<Duration> = Some(super::SETTLING);
 
     fn operations_after_heal(_: usize) -> u64 {
         1
