@@ -317,6 +317,15 @@ fn convergence_check_of_crdts_allows_for_slow_exchanges() {
     assert_eq!(output.code, 0, "{output:?}");
 }
 
+/// A node restarts, applies the leader's removal, and takes over before any new timestamp.
+#[test]
+fn lease_bound_allows_for_restart_before_removal() {
+    let line = "sim --protocol redis --nodes 7 --clients 5 --ops 200 \
+                --faults crash,torn,slow-disk,disk-failure --seed 179903937836537";
+    let output = concord(&temp_dir("restart-before-removal"), &Vec::from_iter(line.split(' ')));
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
 fn assert_raft_passes(name: &str, options: &str) {
     let arguments = ["sim", "--protocol", "raft"].into_iter().chain(options.split(' '));
     let output = concord(&temp_dir(name), &arguments.collect::<Vec<_>>());

@@ -51,9 +51,9 @@ pub(super) struct Leases {
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
-    /// Nodes whose log clock resumed from an old entry. They stay here until they apply an entry
-    /// after this index.
-    stale: SortedMap<NodeId, Index>,
+    /// Nodes whose log clock resumed from an old entry. They stay here until they apply a timestamp
+    /// after this log time. An index would not do: a removal advances it, but sets no clock.
+    stale: SortedMap<NodeId, u64>,
     /// The latest response of each follower at the leader.
     contacts: SortedMap<NodeId, Contact>,
 }
@@ -149,9 +149,9 @@ impl Leases {
         }
     }
 
-    /// Records that a node has restarted, or loaded a snapshot.
-    pub(super) fn on_reset(&mut self, node: NodeId, index: Index) {
-        self.stale.insert(node, index);
+    /// Records that a node has restarted, or loaded a snapshot, at the log time `time_ms`.
+    pub(super) fn on_reset(&mut self, node: NodeId, time_ms: u64) {
+        self.stale.insert(node, time_ms);
     }
 
     /// Records the responses that a node has received, if it is the current leader.
@@ -200,8 +200,8 @@ impl Leases {
             };
             let raft = node.raft();
             if !model.members.contains(&id) {
-                self.stale.insert(id, model.index);
-            } else if self.stale.get(&id).is_some_and(|&index| node.machine().applied() > index) {
+                self.stale.insert(id, model.machine.time_ms());
+            } else if self.stale.get(&id).is_some_and(|&at_ms| node.machine().time_ms() > at_ms) {
                 self.stale.remove(&id);
             }
 

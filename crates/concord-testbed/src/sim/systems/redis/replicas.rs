@@ -230,7 +230,7 @@ impl Replicas {
             let snapshot = snapshot.map_or(Index(0), |position| position.index);
             model.progress.insert(id, Progress { snapshot, applied: raft.applied() });
             if has_load {
-                self.leases.on_reset(id, model.index);
+                self.leases.on_reset(id, model.machine.time_ms());
                 model.on_load(id);
             }
 
@@ -346,7 +346,7 @@ impl Observer<Node> for Replicas {
     }
 
     fn after_restart(&mut self, id: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
-        self.leases.on_reset(id, self.model.borrow().index);
+        self.leases.on_reset(id, self.model.borrow().machine.time_ms());
         Ok(())
     }
 
