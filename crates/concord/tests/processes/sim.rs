@@ -317,7 +317,7 @@ fn convergence_check_of_crdts_allows_for_slow_exchanges() {
     assert_eq!(output.code, 0, "{output:?}");
 }
 
-/// A node restarts, applies the leader's removal, and takes over before any new timestamp.
+/// A node restarts, applies the removal of the leader, and takes over before any new timestamp.
 #[test]
 fn lease_bound_allows_for_restart_before_removal() {
     let line = "sim --protocol redis --nodes 7 --clients 5 --ops 200 \

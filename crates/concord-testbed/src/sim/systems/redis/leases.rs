@@ -51,8 +51,9 @@ pub(super) struct Leases {
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
-    /// Nodes whose log clock resumed from an old entry. They stay here until they apply a timestamp
-    /// after this log time. An index would not do: a removal advances it, but sets no clock.
+    /// Nodes whose log clock resumed from an old entry. They stay here until they apply an entry
+    /// with a later timestamp than this. The applied index is not enough: removing a member
+    /// advances it without correcting the clock.
     stale: SortedMap<NodeId, u64>,
     /// The latest response of each follower at the leader.
     contacts: SortedMap<NodeId, Contact>,
@@ -149,7 +150,7 @@ impl Leases {
         }
     }
 
-    /// Records that a node has restarted, or loaded a snapshot, at the log time `time_ms`.
+    /// Records that a node has restarted, or loaded a snapshot. `time_ms` is the model's log time.
     pub(super) fn on_reset(&mut self, node: NodeId, time_ms: u64) {
         self.stale.insert(node, time_ms);
     }
