@@ -62,7 +62,7 @@ jobs:
       - name: The public API of the newest release
         # `--workspace` skips unpublished crates, so this names each crate of the release.
         run: |
-          release=a37248af
+          release=5a864d74
           git ls-tree -d --format='--package=%(path)' "$release:crates" |
             xargs cargo semver-checks --baseline-rev "$release" --all-features
 
@@ -76,7 +76,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95", "82da3aaf", "01e0c4d9", "c9f0aa9c", "a37248af"]
+        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95", "82da3aaf", "01e0c4d9", "c9f0aa9c", "a37248af", "5a864d74"]
     steps:
       - uses: actions/checkout@v4
         with:

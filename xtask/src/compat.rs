@@ -31,7 +31,7 @@ use programs::Tree;
 const FIRST_RELEASE: &str = "5f63ea6";
 
 /// The newest release.
-const NEWEST: &str = "a37248af";
+const NEWEST: &str = "5a864d74";
 
 /// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =

@@ -452,6 +452,19 @@ const LATER_CHANGES: &[Change] = &[
             "long::weak::agreement::derived_levels_match_brute_force",
         ],
     },
+    Change {
+        package: "concord",
+        reason: "the campaigns of Raft and of snapshots draw further settings, so a seed gives another run",
+        locations: &[
+            "behaviour::trace::golden_hashes_of_one_seed",
+            "behaviour::trace::snapshot_trace_matches_golden_file",
+        ],
+    },
+    Change {
+        package: "concord",
+        reason: "`plan --format-help` prints the corrected meaning of `consistent_within_versions`",
+        locations: &["processes::plan::examples::format_help_covers_every_section"],
+    },
 ];
 
 /// Returns the breaks without an exception, and the unused exceptions.
