@@ -43,7 +43,7 @@ impl AtomicFile {
         Output::create(path.as_ref(), Readers::Owner).map(Self)
     }
 
-    /// Syncs the content, renames the file, and syncs its directory.
+    /// Syncs the content, renames the file, and syncs the rename.
     ///
     /// # Errors
     ///

@@ -2,7 +2,7 @@
 //!
 //! | target of the path | behaviour of [`Output`] |
 //! |---|---|
-//! | missing, or a regular file | writes a temporary file in the same directory, fsyncs and renames it, and fsyncs the directory |
+//! | missing, or a regular file | writes a temporary file in the same directory, fsyncs and renames it, and fsyncs the directory, or on Windows the file again |
 //! | a pipe, a device, or an open descriptor such as `/dev/stdout` | writes directly |
 //!
 //! # Invariants
@@ -16,6 +16,8 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
+
+use crate::in_use::Access;
 
 /// The longest chain of symbolic links, as in Linux.
 const LINKS_MAX: usize = 40;
@@ -78,11 +80,15 @@ impl Output {
         };
         self.file.sync_all()?;
         fs::rename(temporary, target)?;
-        let directory = File::open(directory_of(target));
+        let directory = directory_of(target).to_owned();
         self.rename = None;
 
-        match directory {
-            // Windows cannot open a directory, nor can a user who may only write to it.
+        // Windows cannot open a directory, and caches a rename until the file is flushed.
+        if cfg!(not(unix)) {
+            return self.file.sync_all();
+        }
+        match File::open(directory) {
+            // A user may have the right to write to a directory, but not to read it.
             Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
             directory => sync_if_supported(&directory?),
         }
@@ -129,14 +135,15 @@ pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> 
 }
 
 /// Writes a result that can be computed again, such as a report. Unlike [`replace`], it overwrites
-/// a file that cannot be replaced: one in a read-only directory, or one mounted into a container.
-/// It needs no fsync, which some network file systems reject, so a power loss may damage it.
+/// a file that cannot be replaced: one in a read-only directory, one mounted into a container, or
+/// one that another program has open. It needs no fsync, which some network file systems reject, so
+/// a power loss may damage it.
 ///
 /// # Errors
 ///
 /// The file cannot be written.
 pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
-    use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+    use ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
 
     let replaced = Output::create(path, Readers::Anyone).and_then(|mut output| {
         output.write_all(content)?;
@@ -144,7 +151,8 @@ pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
     });
     match replaced {
         Err(error)
-            if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy) =>
+            if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem)
+                || Access::Rename.is_blocked(&error) =>
         {
             fs::write(path, content)
         }

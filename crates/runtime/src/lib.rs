@@ -43,6 +43,9 @@ pub use handler::Handler;
 pub mod health;
 
 #[doc(hidden)]
+pub mod in_use;
+
+#[doc(hidden)]
 pub mod lifecycle;
 #[doc(inline)]
 pub use lifecycle::Origin;

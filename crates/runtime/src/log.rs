@@ -6,7 +6,7 @@
 //! 2. The first failed write or fsync of an intact segment closes the log. It is not retried: the
 //!    kernel may have marked the lost pages as clean, and a second fsync would report success.
 //! 3. A segment is renamed to its final name once its header and full length are durable. The
-//!    directory is synced afterwards.
+//!    rename is synced afterwards.
 //! 4. A segment is freed when all its records are older than the `keep_from` of a durable
 //!    checkpoint. Its file is reused.
 //! 5. A full disk is not an error. The next segment is allocated when the current one is half full,
@@ -17,20 +17,26 @@
 //!    file returns. Until the rewrite's checkpoint is there, recovery uses the older segments.
 //! 7. A running log never frees or renames over a file with records that it neither wrote nor
 //!    recovered. If such a file has the next segment's name, the log waits as on a full disk.
+//! 8. A file that another program has open never closes a running log. If it is obsolete, it is
+//!    freed later. If it blocks the next segment, the log waits without acknowledging any records,
+//!    and reports the file. A start waits for a limited time.
 //!
 //! The submodules contain the layout (`format`), startup verification (`recovery`), reading
 //! (`stream`), the writer thread (`writer`), the inspection of a running log's files (`needed`),
-//! file system access (`files`) and the simulated log (`simulated`).
+//! the freeing of files (`obsolete`), file system access (`files`, `waiting`) and the simulated log
+//! (`simulated`).
 
 mod files;
 mod format;
 mod needed;
+mod obsolete;
 mod recovery;
 mod simulated;
 mod spare;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod waiting;
 mod writer;
 
 use std::collections::VecDeque;
@@ -40,8 +46,10 @@ use std::sync::Arc;
 use transport::Token;
 
 use crate::Error;
+use crate::in_use::InUse;
 use format::{Kind, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES, SegmentHeader};
 use needed::Fingerprint;
+use obsolete::{Deferred, Obsolete};
 use spare::Spare;
 use stream::Stream;
 
@@ -49,6 +57,9 @@ pub(crate) use files::{Dir, OsDir, Storage};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
 pub(crate) use needed::{Condition, NeededSegments};
 pub use simulated::SimulatedLog;
+#[cfg(test)]
+pub(crate) use tests::windows::WindowsDisk;
+pub(crate) use waiting::WaitingDir;
 pub(crate) use writer::{Progress, Writer};
 
 /// The log of one node, written by one thread.
@@ -62,12 +73,13 @@ pub(crate) struct Log {
     synced: usize,
     /// Whether an append waits for room in a truncated segment, or for the name of the next one.
     awaits_room: bool,
+    deferred: Deferred,
     pub(crate) needed: Arc<NeededSegments>,
 }
 
 /// A log that is verified, and not changed so far.
 pub(crate) struct VerifiedLog {
-    dir: Arc<dyn Dir>,
+    dir: WaitingDir,
     owner: Owner,
     contents: Option<recovery::Contents>,
 }
@@ -166,8 +178,8 @@ impl Frames {
 
 impl VerifiedLog {
     /// Verifies the log of `owner`. This needs no write access.
-    pub(crate) fn read(dir: Arc<dyn Dir>, owner: Owner) -> Result<Self, Error> {
-        let contents = recovery::verify(&*dir, &owner)?;
+    pub(crate) fn read(dir: WaitingDir, owner: Owner) -> Result<Self, Error> {
+        let contents = recovery::verify(&dir, &owner)?;
         Ok(Self { dir, owner, contents })
     }
 
@@ -178,16 +190,16 @@ impl VerifiedLog {
 
     /// The records. Read them before the first append.
     pub(crate) fn stream(&self) -> Stream {
-        Stream::new(Arc::clone(&self.dir), self.owner.clone(), self.contents.as_ref())
+        Stream::new(Arc::new(self.dir.clone()), self.owner.clone(), self.contents.as_ref())
     }
 
     /// Repairs or creates the log, for appending.
     pub(crate) fn open(self, segment_bytes: u64) -> Result<Log, Error> {
         let Self { dir, owner, contents } = self;
-        let mut spare = Spare::new(Arc::clone(&dir), segment_bytes);
+        let strays = contents.as_ref().map_or_else(Vec::new, |it| it.strays().to_vec());
         let needed = Arc::new(NeededSegments::default());
         let tail = match contents {
-            Some(contents) => contents.repair(&*dir, &needed)?,
+            Some(contents) => contents.repair(&dir, &needed)?,
             None => {
                 let first = SegmentHeader {
                     owner: owner.clone(),
@@ -197,24 +209,33 @@ impl VerifiedLog {
                     previous_end: 0,
                     begins_rewrite: false,
                 };
-                let action = "create the log";
-                let file = spare.take().map_err(Error::io(action))?;
-                let file = begin_segment(&*dir, file, &first).map_err(Error::io(action))?;
-                needed.begin(&*dir, first.clone(), Fingerprint::default());
+                let mut spare = Spare::new(Arc::new(dir.clone()), segment_bytes);
+                let file =
+                    begin_segment(&dir, &mut spare, &first).map_err(Error::io("create the log"))?;
+                needed.begin(&dir, first.clone(), Fingerprint::default());
                 Tail::of(file, &first)
             }
         };
 
+        // A running log must not block on a file: it has to notice that it is closed.
+        let dir: Arc<dyn Dir> = Arc::new(dir.without_wait());
         let mut log = Log {
             synced: tail.end,
             awaits_room: false,
+            deferred: Deferred::default(),
+            spare: Spare::new(Arc::clone(&dir), segment_bytes),
             dir,
             owner,
             segment_bytes,
-            spare,
             tail,
             needed,
         };
+
+        for sequence in strays {
+            let name = segment_name(sequence);
+            let stray = Obsolete::Stray { sequence, id: log.dir.file_id(&name) };
+            log.free_file(stray).map_err(Error::io(format!("remove {name}")))?;
+        }
         log.free().map_err(Error::io("free a segment"))?;
         Ok(log)
     }
@@ -227,7 +248,7 @@ impl Log {
         owner: Owner,
         segment_bytes: u64,
     ) -> Result<(Self, Stream), Error> {
-        let verified = VerifiedLog::read(dir, owner)?;
+        let verified = VerifiedLog::read(WaitingDir::new(dir), owner)?;
         let stream = verified.stream();
         Ok((verified.open(segment_bytes)?, stream))
     }
@@ -238,7 +259,7 @@ impl Log {
     }
 
     /// Appends records and makes them durable. Returns the newest token, or `None` if the disk is
-    /// full. The next call with the same frames then resumes the append.
+    /// full or a file blocks the log. The next call with the same frames then resumes the append.
     pub(crate) fn append(&mut self, frames: &mut Frames) -> io::Result<Option<Token>> {
         while frames.written < frames.bytes.len() {
             let rest = &mut frames.bytes[frames.written..];
@@ -260,7 +281,14 @@ impl Log {
                         self.awaits_room = true;
                         return Ok(None);
                     }
-                    result => result?,
+                    Err(error) => {
+                        let Some(in_use) = InUse::of(&error) else { return Err(error) };
+                        self.needed.report_blocker(in_use.clone());
+                        // The log stalls, but the disk has room.
+                        self.awaits_room = false;
+                        return Ok(None);
+                    }
+                    Ok(()) => {}
                 }
                 frames.rewrite_at.take_if(|_| is_rewrite);
                 continue;
@@ -383,12 +411,7 @@ impl Log {
         // The rename checks this too, but only after two fsyncs, which each retry would repeat.
         require_unused(&*self.dir, sequence)?;
 
-        let mut file = self.spare.take()?;
         let needed = (SEGMENT_HEADER_BYTES + record_bytes) as u64;
-        if needed > self.segment_bytes {
-            file.set_len(needed)?;
-        }
-
         let header = SegmentHeader {
             owner: self.owner.clone(),
             sequence,
@@ -397,7 +420,7 @@ impl Log {
             previous_end: self.tail.end as u64,
             begins_rewrite: sequence > self.tail.sequence + 1,
         };
-        let file = begin_segment(&*self.dir, file, &header)?;
+        let file = begin_segment(&*self.dir, &mut self.spare, &header)?;
         self.needed.begin(&*self.dir, header.clone(), Fingerprint::default());
 
         let next = Tail::of(file, &header);
@@ -415,19 +438,7 @@ impl Log {
         while let Some(oldest) = self.tail.closed.front()
             && oldest.newest < self.tail.keep_from
         {
-            let name = segment_name(oldest.sequence);
-            let condition = self.needed.inspect(&*self.dir, oldest.sequence);
-            self.needed.free(oldest.sequence);
-            match condition {
-                Some(Condition::Intact) => self.spare.recycle(&name)?,
-                // A partial copy may be sparse, or still being written, so it is not reused.
-                Some(Condition::Lost) => self.dir.remove_if_present(&name)?,
-                Some(Condition::Foreign | Condition::Unreadable) => {
-                    self.needed.report_spared(oldest.sequence)
-                }
-                // After an I/O error, the file is left to the next start.
-                None => {}
-            }
+            self.free_file(Obsolete::Segment { sequence: oldest.sequence })?;
             self.tail.closed.pop_front();
         }
         Ok(())
@@ -451,14 +462,22 @@ impl Tail {
 /// Turns the spare file into the segment described by `header`.
 fn begin_segment(
     dir: &dyn Dir,
-    mut file: Box<dyn Storage>,
+    spare: &mut Spare,
     header: &SegmentHeader,
 ) -> io::Result<Box<dyn Storage>> {
-    file.write_at(0, &header.encode())?;
-    file.sync()?;
-    require_unused(dir, header.sequence)?;
-    dir.rename(spare::NAME, &segment_name(header.sequence))?;
-    dir.sync()?;
+    let mut file = spare.take(header)?;
+
+    let name = segment_name(header.sequence);
+    let renamed =
+        require_unused(dir, header.sequence).and_then(|()| dir.rename(spare::NAME, &name));
+    if let Err(error) = renamed {
+        if InUse::of(&error).is_some() {
+            spare.put_back(file, header.clone());
+        }
+        return Err(error);
+    }
+
+    dir.sync_rename(&mut *file)?;
     Ok(file)
 }
 

@@ -30,6 +30,7 @@ pub enum Notice {
     /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
     /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start keeps only one log |
     /// | `segment-missing` | a segment of the log was deleted or truncated. The node cannot restart until it is back, or a checkpoint has replaced it |
+    /// | `file-in-use` | another program has a file of the data directory open, and the node waits for it |
     /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying |
     /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///

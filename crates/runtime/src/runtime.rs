@@ -19,7 +19,7 @@ use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsDir, Owner, Progress, VerifiedLog, Writer};
+use crate::log::{Frames, Log, Owner, Progress, VerifiedLog, Writer};
 use crate::loopback::Loopback;
 use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
@@ -149,8 +149,12 @@ where
             .map_err(Error::io(format!("create {path}")))?;
         let lock = stopped::lock(&config.directory)?;
 
+        let notifier = Arc::new(std::mem::take(&mut config.notifier));
+        let mut directory = Directory::of(&data);
+        directory.waiting.notifier = Arc::clone(&notifier);
+
         let (log, mut process) =
-            recover::<P>(&config, &data, protocol).map_err(|error| data.explain(error))?;
+            recover::<P>(&config, &mut directory, protocol).map_err(|error| data.explain(error))?;
         let newest = log.newest();
         let standing = process.standing();
         let is_founding = !standing.is_founded && !standing.members.is_empty();
@@ -161,7 +165,7 @@ where
         process.fit_messages(config.message_limits());
 
         let mailbox = config.bootstrap.as_ref().map(|progress| Arc::clone(&progress.mailbox));
-        let (sockets, alarm, address) = open_sockets(&mut config, &data, &process, &log)?;
+        let (sockets, alarm, address) = open_sockets(&mut config, directory, &process, &log)?;
         let published = Arc::clone(&sockets.published);
 
         let alarm = Arc::new(alarm);
@@ -176,7 +180,6 @@ where
         let (commands, commands_in) = unbounded();
         let dropped_inbound = Arc::new(AtomicU64::new(0));
         let is_closed = Arc::new(RwLock::new(false));
-        let notifier = Arc::new(std::mem::take(&mut config.notifier));
         let steps = Arc::new(Steps::new(config.step_limit));
         let (entry_file, aborted) = EntryFile::open(data.clone());
         let monitor = Monitor::new(Arc::clone(&steps), entry_file, Arc::clone(&progress));
@@ -542,22 +545,21 @@ pub(crate) fn seed() -> u64 {
 /// Opens the write-ahead log, and recovers the process from it.
 fn recover<P>(
     config: &Config,
-    data: &DataDirectory,
+    directory: &mut Directory,
     protocol: &P::Config,
 ) -> Result<(Log, P), Error>
 where
     P: Recover<Record: DeserializeOwned>,
 {
     let owner = Owner { cluster: config.cluster.clone(), node: config.node };
-    let verified = VerifiedLog::read(Arc::new(OsDir(data.clone())), owner)?;
+    let verified = VerifiedLog::read(directory.waiting.clone(), owner)?;
     let stream = verified.stream();
     let replay = || {
         let recovered = stream.read(|records| P::recover_from(protocol, records))?;
         recovered.map_err(|error| Error::Recover { reason: error.to_string() })
     };
 
-    let files = &mut Directory::of(data);
-    let loss = find_log_loss(files, config.node, verified.newest())?;
+    let loss = find_log_loss(directory, config.node, verified.newest())?;
     let Some(loss) = loss.filter(|_| !config.may_lose_disks) else {
         let log = verified.open(config.segment_bytes.into())?;
         return Ok((log, replay()?));
@@ -576,7 +578,7 @@ where
 /// the poll loop, and the listener address.
 fn open_sockets<P: Process>(
     config: &mut Config,
-    data: &DataDirectory,
+    mut directory: Directory,
     process: &P,
     log: &Log,
 ) -> Result<(Sockets, Alarm, SocketAddr), Error> {
@@ -598,7 +600,6 @@ fn open_sockets<P: Process>(
     });
     lifecycle.advance_clock(Time::ZERO + origin.elapsed());
 
-    let mut directory = Directory::of(data);
     lifecycle.open(
         config.node,
         log.newest(),

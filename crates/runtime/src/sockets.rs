@@ -37,6 +37,8 @@ const REJECTIONS_MAX: usize = 64;
 const THREAD_POLL: Duration = Duration::from_millis(2);
 /// How soon a failed `accept` is repeated, for example while no file descriptor is left.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+/// How long an exiting node waits for a file that is in use. It can exit without the write.
+const CLOSE_WAIT_MAX: Duration = Duration::from_secs(1);
 const SEGMENT_MISSING: &str = "segment-missing";
 
 pub(crate) struct SharedSockets {
@@ -257,6 +259,7 @@ impl Sockets {
     /// Persists the state that the next start needs. The closed log ends with `durable`.
     pub(crate) fn close(&mut self, durable: Token) {
         self.durable(durable);
+        self.directory.waiting.wait_max = CLOSE_WAIT_MAX;
         self.lifecycle.close(&mut self.directory);
     }
 
@@ -462,6 +465,9 @@ impl Sockets {
                 "{name} belongs to another log, or cannot be read. Move it out of the data directory: it may block writes, and a start keeps only one log"
             );
             self.lifecycle.warn(Warning::new("segment-foreign", text));
+        }
+        if let Some(in_use) = self.directory.take_log_blocker() {
+            self.lifecycle.warn(in_use.warning());
         }
 
         // A file that returns does not end a rewrite, which later records wait for.

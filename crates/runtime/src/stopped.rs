@@ -11,8 +11,9 @@ use serde::de::DeserializeOwned;
 use transport::codec::{Bincode, Codec};
 use transport::{NodeId, Stored, Token};
 
+use crate::files::{self, Readers};
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog};
+use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog, WaitingDir};
 use crate::runtime::seed;
 use crate::{Error, lifecycle};
 
@@ -59,7 +60,7 @@ impl StoppedLog {
         let files = Directory::new(directory);
 
         let dir = Arc::new(OsDir::new(directory));
-        let verified = VerifiedLog::read(dir.clone(), owner.clone())?;
+        let verified = VerifiedLog::read(WaitingDir::new(dir.clone()), owner.clone())?;
         let records = verified.stream().read(|records| records.collect())?;
         let newest = verified.newest().unwrap_or_default();
         Ok((Self { dir, log: None, newest, owner, files, _lock: lock }, records))
@@ -93,8 +94,8 @@ impl StoppedLog {
     ///
     /// # Errors
     ///
-    /// A record cannot be encoded, a token is not greater than its predecessor, or the disk is full
-    /// or fails. Continue from a backup of the directory in that case.
+    /// A record cannot be encoded, a token is not greater than its predecessor, a file is in use,
+    /// or the disk is full or fails. Continue from a backup of the directory in that case.
     pub fn append<R: Serialize>(&mut self, records: &[Stored<R>]) -> Result<(), Error> {
         let reject = |reason: String| Error::Record { reason };
         let mut frames = Frames::default();
@@ -116,8 +117,11 @@ impl StoppedLog {
         };
         let appended = log.append(&mut frames);
         self.newest = log.newest();
-        match appended.map_err(Error::io("write the log"))? {
-            Some(_) => Ok(()),
+        if appended.map_err(Error::io("write the log"))?.is_some() {
+            return Ok(());
+        }
+        match log.needed.take_blocker() {
+            Some(in_use) => Err(Error::io("write the log")(in_use.into())),
             None => Err(reject("the disk is full".to_owned())),
         }
     }
@@ -177,14 +181,14 @@ impl std::fmt::Debug for StoppedLog {
 
 /// Locks the data directory until the file is closed. On Unix, every release uses `flock`.
 pub(crate) fn lock(directory: &Path) -> Result<File, Error> {
-    acquire(crate::files::create_private(&directory.join(LOCK)), directory)
+    acquire(open_lock(&directory.join(LOCK)), directory)
 }
 
 /// Like [`lock`], but also without write access. Returns `None` if there is no lock file and none
 /// can be created: a running node would have one.
 fn lock_for_reading(directory: &Path) -> Result<Option<File>, Error> {
     let path = directory.join(LOCK);
-    let file = crate::files::create_private(&path).or_else(|error| match error.kind() {
+    let file = open_lock(&path).or_else(|error| match error.kind() {
         ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied => File::open(&path),
         _ => Err(error),
     });
@@ -192,6 +196,12 @@ fn lock_for_reading(directory: &Path) -> Result<Option<File>, Error> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         file => acquire(file, directory).map(Some),
     }
+}
+
+/// The file is not truncated, because a running node may have locked it, and the locks of Windows
+/// are mandatory.
+fn open_lock(path: &Path) -> io::Result<File> {
+    files::options(Readers::Owner).create(true).truncate(false).open(path)
 }
 
 fn acquire(file: io::Result<File>, directory: &Path) -> Result<File, Error> {

@@ -155,7 +155,13 @@ fn copy(source: &Path, target: &Path) {
     fs::create_dir_all(target).unwrap();
     for entry in fs::read_dir(source).unwrap() {
         let entry = entry.unwrap();
-        fs::copy(entry.path(), target.join(entry.file_name())).unwrap();
+        let copy = target.join(entry.file_name());
+        // Windows lets nobody read a running node's lock file, which is empty.
+        if entry.file_name() == "lock" {
+            fs::write(copy, "").unwrap();
+        } else {
+            fs::copy(entry.path(), copy).unwrap();
+        }
     }
 }
 
@@ -750,6 +756,17 @@ fn duplicate_node_waits_and_both_sides_warn() {
     assert_eq!(second.stop(), Err(Error::OldFolder { node: TWO, peer: ONE }));
 }
 
+#[test]
+fn emptied_open_segment_stops_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = start_without_peers(dir.path());
+    fs::write(dir.path().join("n2/00000000000000000001.log"), "").unwrap();
+    wait(|| node.status().is_none());
+    assert_eq!(node.stop(), Err(Error::Deleted));
+}
+
+// Windows cannot rename a directory that contains an open file.
+#[cfg(unix)]
 #[test]
 fn deleted_data_directory_stops_node() {
     // If the directory is a mount point, only its content disappears.

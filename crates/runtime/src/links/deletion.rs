@@ -22,6 +22,7 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use crate::in_use::InUse;
 use crate::log::{Condition, Dir, NeededSegments};
 use crate::stopped::LOCK;
 
@@ -71,6 +72,11 @@ impl DeletionCheck {
     /// Takes the number of a foreign file that the log has left alone.
     pub(crate) fn take_spared(&self) -> Option<u64> {
         self.needed.take_spared()
+    }
+
+    /// Takes the file in use that the log has waited for.
+    pub(crate) fn take_blocker(&self) -> Option<InUse> {
+        self.needed.take_blocker()
     }
 
     /// Runs a check on the calling thread.

@@ -1,5 +1,8 @@
 //! Disk access to the metadata files of a data directory. Background writes run on their own
 //! threads, because the event loop must not block on disk I/O.
+//!
+//! A blocking call waits for a file that another program has open. A background write fails instead,
+//! and the life cycle repeats it.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -9,14 +12,17 @@ use std::time::{Duration, Instant};
 
 use super::deletion::{DeletionCheck, Presence};
 use crate::DataDirectory;
+use crate::in_use::InUse;
 use crate::lifecycle::{File, Files};
-use crate::log::{Dir, NeededSegments, OsDir};
+use crate::log::{Dir, NeededSegments, OsDir, WaitingDir};
 
 /// The number of consecutive failed writes from which a failure counts as lasting.
 const LASTING_FAILURES: u32 = 2;
 
 pub(crate) struct Directory {
     dir: Arc<dyn Dir>,
+    /// The same directory, for blocking calls.
+    pub(crate) waiting: WaitingDir,
     writing: Vec<(File, JoinHandle<io::Result<()>>)>,
     written: Vec<(File, io::Result<()>)>,
     /// `None` if no node runs on the data directory.
@@ -32,7 +38,14 @@ impl Directory {
 
     pub(crate) fn of(data: &DataDirectory) -> Self {
         let dir = Arc::new(OsDir(data.clone()));
-        Self { dir, writing: Vec::new(), written: Vec::new(), deletion: None, identity_failures: 0 }
+        Self {
+            waiting: WaitingDir::new(dir.clone()),
+            dir,
+            writing: Vec::new(),
+            written: Vec::new(),
+            deletion: None,
+            identity_failures: 0,
+        }
     }
 
     /// Enables the periodic check that the directory and the needed segments still exist.
@@ -50,6 +63,10 @@ impl Directory {
 
     pub(crate) fn take_spared_segment(&self) -> Option<u64> {
         self.deletion.as_ref()?.take_spared()
+    }
+
+    pub(crate) fn take_log_blocker(&self) -> Option<InUse> {
+        self.deletion.as_ref()?.take_blocker()
     }
 
     pub(crate) fn restart_check(&mut self) {
@@ -110,19 +127,19 @@ impl Directory {
 
 impl Files for Directory {
     fn read(&mut self, file: File) -> io::Result<Option<Vec<u8>>> {
-        self.exists(file)?.then(|| self.dir.read(file.name())).transpose()
+        self.exists(file)?.then(|| self.waiting.read(file.name())).transpose()
     }
 
     fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {
         self.finish_writes();
-        let result = replace(&*self.dir, file, bytes);
+        let result = replace(&self.waiting, file, bytes);
         self.count_write(file, &result);
         result
     }
 
     fn remove(&mut self, file: File) -> io::Result<()> {
         if self.exists(file)? {
-            self.dir.remove(file.name())?;
+            self.waiting.remove(file.name())?;
             self.dir.sync()?;
         }
         Ok(())
@@ -144,5 +161,19 @@ fn replace(dir: &dyn Dir, file: File, bytes: &[u8]) -> io::Result<()> {
     storage.sync()?;
 
     dir.rename(&partial, file.name())?;
-    dir.sync()
+    dir.sync_rename(&mut *storage)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log::WindowsDisk;
+    use crate::simulated::SimulatedDisk;
+
+    #[test]
+    fn replacement_is_durable_without_directory_sync() {
+        let disk = SimulatedDisk::new(512);
+        replace(&WindowsDisk::of(disk.clone()), File::Identity, b"new").unwrap();
+        assert_eq!(disk.after_power_loss(&mut |_, _| 0).read("identity").unwrap(), b"new");
+    }
 }

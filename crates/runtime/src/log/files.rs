@@ -28,8 +28,17 @@ pub(crate) trait Dir: Send + Sync {
             result => result,
         }
     }
-    /// Makes created, renamed and removed names durable.
+    /// Makes created, renamed and removed names durable, if the directory
+    /// [can be synced](Self::can_sync).
     fn sync(&self) -> io::Result<()>;
+    fn can_sync(&self) -> bool {
+        true
+    }
+    /// Makes the new name of `file` durable. Windows caches a rename until the file is flushed
+    /// (Microsoft, "File Caching").
+    fn sync_rename(&self, file: &mut dyn Storage) -> io::Result<()> {
+        if self.can_sync() { self.sync() } else { file.sync() }
+    }
 }
 
 /// One file of a log.
@@ -96,11 +105,15 @@ impl Dir for OsDir {
     }
 
     fn sync(&self) -> io::Result<()> {
-        // Other systems cannot open a directory, and make names durable by themselves.
-        if cfg!(unix) {
+        if self.can_sync() {
             File::open(self.0.path()?)?.sync_all()?;
         }
         Ok(())
+    }
+
+    /// Only Unix opens a directory like a file.
+    fn can_sync(&self) -> bool {
+        cfg!(unix)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The segments that a restart needs, and the comparison of their files with what this node wrote.
 //!
-//! The writer thread adds a segment after it has its name, and removes it before it loses it.
+//! The writer thread adds a segment after it has its name, and marks it obsolete before it loses it.
 //! Another thread inspects the files periodically.
 //!
 //! | the file with the segment's name | condition |
@@ -29,6 +29,7 @@ use super::format::{
 };
 use super::{Dir, segment_name};
 use crate::data_directory::FileId;
+use crate::in_use::InUse;
 use crate::sockets::lock;
 
 #[derive(Debug, Default)]
@@ -49,6 +50,8 @@ struct State {
     segments: BTreeMap<u64, Segment>,
     /// The latest foreign file that the writer has left alone, until it is reported.
     spared: Option<u64>,
+    /// The latest file in use that the writer has waited for, until it is reported.
+    blocker: Option<InUse>,
 }
 
 #[derive(Debug)]
@@ -56,6 +59,8 @@ struct Segment {
     /// The announced records.
     records: Fingerprint,
     expected: Expected,
+    /// Whether it is no longer needed, and only remains because its file is not freed yet.
+    is_obsolete: bool,
 }
 
 /// The expected state of a segment's file.
@@ -102,7 +107,7 @@ impl NeededSegments {
         if let Some(closed) = state.segments.values_mut().next_back() {
             closed.records.checksums.shrink_to_fit();
         }
-        state.segments.insert(sequence, Segment { records, expected });
+        state.segments.insert(sequence, Segment { records, expected, is_obsolete: false });
     }
 
     /// Announces the records that are about to be written at `offset`.
@@ -118,13 +123,18 @@ impl NeededSegments {
 
     /// Notes that the announced records are in the file.
     pub(super) fn confirm(&self, sequence: u64) {
-        self.with(sequence, |Segment { records, expected }| {
+        self.with(sequence, |Segment { records, expected, .. }| {
             expected.record_count = records.checksums.len();
             expected.last = records.last;
         });
     }
 
-    pub(super) fn free(&self, sequence: u64) {
+    /// Notes that a restart no longer needs a segment. Its file can still be inspected.
+    pub(super) fn mark_obsolete(&self, sequence: u64) {
+        self.with(sequence, |segment| segment.is_obsolete = true);
+    }
+
+    pub(super) fn forget(&self, sequence: u64) {
         lock(&self.0).segments.remove(&sequence);
     }
 
@@ -137,9 +147,20 @@ impl NeededSegments {
         lock(&self.0).spared.take()
     }
 
-    /// The sequence numbers, the oldest first.
+    /// Notes that the writer waits for a file that another program has open.
+    pub(super) fn report_blocker(&self, in_use: InUse) {
+        lock(&self.0).blocker = Some(in_use);
+    }
+
+    pub(crate) fn take_blocker(&self) -> Option<InUse> {
+        lock(&self.0).blocker.take()
+    }
+
+    /// The sequence numbers of the needed segments, the oldest first.
     pub(crate) fn sequences(&self) -> Vec<u64> {
-        lock(&self.0).segments.keys().copied().collect()
+        let state = lock(&self.0);
+        let needed = state.segments.iter().filter(|(_, segment)| !segment.is_obsolete);
+        needed.map(|(sequence, _)| *sequence).collect()
     }
 
     /// The result of the latest inspection.
@@ -150,15 +171,28 @@ impl NeededSegments {
     /// Compares a segment with its file. Returns `None` if the segment was freed, or if an I/O
     /// error leaves its condition unknown.
     pub(crate) fn inspect(&self, dir: &dyn Dir, sequence: u64) -> Option<Condition> {
+        self.try_inspect(dir, sequence).ok().flatten()
+    }
+
+    /// Like [`inspect`](Self::inspect), but returns the I/O error.
+    pub(super) fn try_inspect(
+        &self,
+        dir: &dyn Dir,
+        sequence: u64,
+    ) -> io::Result<Option<Condition>> {
         let is_open = lock(&self.0).segments.keys().next_back() == Some(&sequence);
-        let expected = self.with(sequence, |segment| segment.expected.clone())?;
+        let Some(expected) = self.with(sequence, |segment| segment.expected.clone()) else {
+            return Ok(None);
+        };
         let name = segment_name(sequence);
         let id = dir.file_id(&name);
         let is_same_file = id.is_none() || expected.id.is_none() || id == expected.id;
 
         if is_same_file && expected.matches_samples(dir, &name) {
-            self.with(sequence, |segment| segment.expected.inspected = expected.last)?;
-            return Some(Condition::Intact);
+            return Ok(self.with(sequence, |segment| {
+                segment.expected.inspected = expected.last;
+                Condition::Intact
+            }));
         }
 
         let bytes = match dir.read(&name) {
@@ -169,10 +203,12 @@ impl NeededSegments {
                 let is_denied = error.kind() == ErrorKind::PermissionDenied;
                 let is_replaced = !is_same_file && (is_open || is_denied);
                 if !is_replaced && !dir.is_shorter(&name, expected.header.file_bytes) {
-                    return None;
+                    return Err(error);
                 }
-                self.with(sequence, |segment| segment.expected.condition = Condition::Unreadable)?;
-                return Some(Condition::Unreadable);
+                return Ok(self.with(sequence, |segment| {
+                    segment.expected.condition = Condition::Unreadable;
+                    Condition::Unreadable
+                }));
             }
             Ok(bytes) => bytes,
         };
@@ -186,7 +222,7 @@ impl NeededSegments {
             && bytes.len() as u64 >= expected.header.file_bytes
             && found.checksums.len() >= expected.record_count;
 
-        self.with(sequence, |segment| {
+        Ok(self.with(sequence, |segment| {
             let has_own_records = segment.records.checksums.starts_with(&found.checksums);
             segment.expected.condition = if has_foreign_header || !has_own_records {
                 Condition::Foreign
@@ -197,7 +233,7 @@ impl NeededSegments {
                 Condition::Lost
             };
             segment.expected.condition
-        })
+        }))
     }
 
     fn with<T>(&self, sequence: u64, access: impl FnOnce(&mut Segment) -> T) -> Option<T> {

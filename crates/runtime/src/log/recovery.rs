@@ -56,7 +56,8 @@ pub(super) struct Contents {
     /// The newest segment, and the offset after its last intact record.
     last: Segment,
     end: usize,
-    /// Freed segments whose deletion a crash has undone, or that a copy has left behind.
+    /// Freed segments whose deletion a crash has undone, that were in use, or that a copy has left
+    /// behind.
     stray: Vec<u64>,
     /// The segments of an unfinished rewrite, the oldest first.
     unfinished: Vec<u64>,
@@ -77,18 +78,18 @@ impl Contents {
         needed.chain([Closed { sequence: self.last.header.sequence, newest: self.scan.newest }])
     }
 
-    /// Repairs the tail, deletes the segments that are no part of the log, and adds the others to
-    /// `needed`.
+    /// The segments before the beginning of the log.
+    pub(super) fn strays(&self) -> &[u64] {
+        &self.stray
+    }
+
+    /// Repairs the tail, deletes an unfinished rewrite, and adds the log's segments to `needed`.
     pub(super) fn repair(self, dir: &dyn Dir, needed: &NeededSegments) -> Result<Tail, Error> {
         if !self.unfinished.is_empty() {
             discard_rewrite(dir, &self.unfinished)
                 .map_err(Error::io("remove an unfinished rewrite"))?;
         }
         let tail = self.last.into_tail(dir, self.end)?;
-        for sequence in self.stray {
-            let name = segment_name(sequence);
-            dir.remove(&name).map_err(Error::io(format!("remove {name}")))?;
-        }
 
         let Scan { newest, keep_from, segments, .. } = self.scan;
         for (header, records) in segments {
@@ -180,8 +181,8 @@ fn last_run_start(sequences: &[u64]) -> usize {
     sequences.windows(2).rposition(gap).map_or(0, |index| index + 1)
 }
 
-/// Verifies the last contiguous run of segments. The earlier ones were freed, oldest first, and a
-/// crash has undone some of those deletions.
+/// Verifies the last contiguous run of segments. The earlier ones are obsolete: a crash has undone
+/// their deletion, or they were in use.
 fn verify_last_run(
     dir: &dyn Dir,
     owner: &Owner,
@@ -420,7 +421,7 @@ impl Segment {
             }
 
             // The directory entry may not be durable either.
-            dir.sync()
+            dir.sync_rename(&mut *file)
         };
         repair().map_err(Error::io(action))?;
 

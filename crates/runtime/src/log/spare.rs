@@ -2,6 +2,13 @@
 //!
 //! Overwriting zeros that are already on disk costs one data write. Appending also changes the file
 //! system's metadata, and fsync waits for that.
+//!
+//! | state | the file `spare` |
+//! |---|---|
+//! | `Absent` | is missing, incomplete, or a recycled segment whose rename may not be durable |
+//! | `Allocating` | is being filled by another thread |
+//! | `Ready` | is durable, and has its full length |
+//! | `Blocked` | also has a durable header, but is in use and could not be renamed |
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
@@ -9,6 +16,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::files::{Dir, Storage};
+use super::format::SegmentHeader;
+use crate::data_directory::FileId;
 
 pub(super) const NAME: &str = "spare";
 
@@ -28,6 +37,15 @@ enum State {
     Absent,
     Allocating(JoinHandle<io::Result<()>>),
     Ready,
+    Blocked(Box<Blocked>),
+}
+
+/// The file stays open and unchanged. Writing it again would cost two fsyncs for each attempt, and
+/// make a virus scanner open it again.
+struct Blocked {
+    file: Box<dyn Storage>,
+    header: SegmentHeader,
+    id: Option<FileId>,
 }
 
 impl Spare {
@@ -58,8 +76,45 @@ impl Spare {
         }
     }
 
-    /// Returns the fully allocated file. The call can be retried after a disk-full error.
-    pub(super) fn take(&mut self) -> io::Result<Box<dyn Storage>> {
+    /// Returns the fully allocated file, once this header is durable in it. The call can be retried
+    /// if the disk was full or the file in use.
+    pub(super) fn take(&mut self, header: &SegmentHeader) -> io::Result<Box<dyn Storage>> {
+        if let Some(file) = self.take_blocked(header) {
+            return Ok(file);
+        }
+
+        let mut file = self.take_allocated()?;
+        if header.file_bytes > self.bytes {
+            file.set_len(header.file_bytes)?;
+        }
+        file.write_at(0, &header.encode())?;
+        file.sync()?;
+        Ok(file)
+    }
+
+    /// Keeps the result of `take` for the next call, because its rename was blocked.
+    pub(super) fn put_back(&mut self, file: Box<dyn Storage>, header: SegmentHeader) {
+        let id = self.dir.file_id(NAME);
+        self.state = State::Blocked(Box::new(Blocked { file, header, id }));
+    }
+
+    /// Leaves the state `Blocked`. Returns its file, if that still fits `header`.
+    fn take_blocked(&mut self, header: &SegmentHeader) -> Option<Box<dyn Storage>> {
+        match std::mem::replace(&mut self.state, State::Absent) {
+            State::Blocked(blocked) => {
+                // An operator may have reacted to the warning by deleting the file.
+                let is_intact = self.dir.file_id(NAME) == blocked.id
+                    && !self.dir.is_shorter(NAME, header.file_bytes);
+                (is_intact && blocked.header == *header).then_some(blocked.file)
+            }
+            other => {
+                self.state = other;
+                None
+            }
+        }
+    }
+
+    fn take_allocated(&mut self) -> io::Result<Box<dyn Storage>> {
         self.join_allocation(true);
         let outcome = match self.state {
             State::Ready if !self.dir.is_shorter(NAME, self.bytes) => Ok(()),
@@ -142,7 +197,7 @@ fn fill(dir: &dyn Dir, bytes: u64) -> io::Result<()> {
     if file.len()? == bytes {
         // This is a recycled segment. Make the rename durable, or a power loss could restore the
         // old name on a file that has a newer segment's header.
-        return dir.sync();
+        return dir.sync_rename(&mut *file);
     }
 
     file.set_len(0)?;

@@ -1,9 +1,11 @@
 //! Tests of the write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
 mod foreign;
+mod in_use;
 mod power;
 mod rewrite;
 mod stream;
+pub(super) mod windows;
 
 use std::sync::Arc;
 

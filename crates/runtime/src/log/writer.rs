@@ -16,8 +16,8 @@ pub(crate) const SYNC_BUCKETS: usize = 14;
 /// The idle time after which the log is sealed. Under steady load, the next record would
 /// immediately overwrite a seal.
 const SEAL_DELAY: Duration = Duration::from_millis(10);
-/// How often a full disk is checked again.
-const FULL_DISK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a full disk or a file in use is checked again.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The event loop's handle to the log. It queues records, and [`Progress`] reports which are
 /// durable.
@@ -215,7 +215,7 @@ impl Shared {
     }
 
     /// Makes records durable, and then reports them. Returns `false` if the log was closed while
-    /// the disk was full.
+    /// it was waiting.
     fn write_batch(&self, log: &mut Log, frames: &mut Frames) -> Result<bool, Error> {
         let begin = Instant::now();
         let bytes = frames.len() as u64;
@@ -229,6 +229,8 @@ impl Shared {
         progress.bytes.fetch_add(bytes, Ordering::Release);
         progress.durable.store(newest.0, Ordering::Release);
         (self.notify)();
+
+        free_deferred(log)?;
         Ok(true)
     }
 
@@ -249,9 +251,10 @@ impl Shared {
             if queue.is_closed {
                 return Ok(false);
             }
-            if self.progress.is_disk_full() {
-                let waited = self.not_empty.wait_timeout(queue, FULL_DISK_RETRY_INTERVAL);
+            if self.progress.is_disk_full() || log.has_deferred_files() {
+                let waited = self.not_empty.wait_timeout(queue, RETRY_INTERVAL);
                 drop(waited);
+                free_deferred(log)?;
                 self.check_disk_space(log);
                 queue = locked(&self.queue);
                 continue;
@@ -271,17 +274,24 @@ impl Shared {
         }
     }
 
-    /// Appends, retrying while the disk is full. Returns `None` if the log is closed first.
+    /// Appends, retrying while the disk is full or a file blocks the log. Returns `None` if the log
+    /// is closed first.
     fn append(&self, log: &mut Log, frames: &mut Frames) -> Result<Option<Token>, Error> {
         loop {
             let newest = log.append(frames).map_err(Error::io("write the log"))?;
             if newest.is_some() || locked(&self.queue).is_closed {
                 return Ok(newest);
             }
+            // The deferred files may occupy the space that the log waits for.
+            free_deferred(log)?;
             self.check_disk_space(log);
-            thread::sleep(FULL_DISK_RETRY_INTERVAL);
+            thread::sleep(RETRY_INTERVAL);
         }
     }
+}
+
+fn free_deferred(log: &mut Log) -> Result<(), Error> {
+    log.free_deferred(Instant::now()).map_err(Error::io("free a segment"))
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use super::power::crash_states;
 use super::*;
-use crate::log::{VerifiedLog, segment_name};
+use crate::log::{VerifiedLog, WaitingDir, segment_name};
 
 /// The records of a rewrite, which fill three segments. The last is its checkpoint.
 pub(super) const REWRITE: RangeInclusive<u64> = 101..=140;
@@ -53,13 +53,17 @@ fn power_losses(history: &[Disk]) -> Vec<Disk> {
 }
 
 /// Stops a log whose rewrite has room for `room` segments. Returns whether that was acknowledged.
-fn rewrite_and_stop(disk: &Disk, log: Log, room: usize) -> bool {
+///
+/// It uses no writer thread. An idle one would seal the lost segment, which the simulated disk has
+/// freed.
+fn rewrite_and_stop(disk: &Disk, mut log: Log, room: usize) -> bool {
     disk.limit(room);
-    let mut writer = Writer::start(log, || {}).unwrap();
-    writer.push(&mut rewrite());
-    writer.close().unwrap();
+    let is_acknowledged = log.append(&mut rewrite()).unwrap() == Some(Token(*REWRITE.end()));
+    if is_acknowledged {
+        log.seal().unwrap();
+    }
     disk.set_bytes_max(None);
-    writer.progress().durable() == Token(*REWRITE.end())
+    is_acknowledged
 }
 
 /// A log with the records 1 to `last`, which has lost a file.
@@ -80,7 +84,7 @@ impl Loss {
         self.check_without_newest(&mended.copy());
 
         let before = mended.files();
-        VerifiedLog::read(Arc::new(mended.clone()), owner()).unwrap();
+        VerifiedLog::read(WaitingDir::new(Arc::new(mended.clone())), owner()).unwrap();
         assert!(mended.files() == before, "an inspection changes no file");
 
         // A checkpoint that is only in the page cache can vanish until the recovery has synced it.
@@ -160,6 +164,24 @@ fn interrupted_rewrite_needs_only_lost_open_segment() {
 #[test]
 fn interrupted_rewrite_needs_only_lost_sole_segment() {
     interrupt_at_every_write(5, 1);
+}
+
+#[test]
+fn closing_writer_acknowledges_only_complete_rewrite() {
+    for room in 0..=3 {
+        // No file is lost, so the thread may seal the log at any time.
+        let (disk, log) = running(40);
+        disk.remove_if_present("spare").unwrap();
+        disk.limit(room);
+
+        let mut writer = Writer::start(log, || {}).unwrap();
+        writer.push(&mut rewrite());
+        writer.close().unwrap();
+
+        let durable = if room == 3 { REWRITE } else { 1..=40 };
+        assert_eq!(writer.progress().durable(), Token(*durable.end()));
+        assert_eq!(open(&disk.lose_power(0)).unwrap().1, expected(durable));
+    }
 }
 
 /// The intact segments 1 to 3, and an unfinished rewrite in 5 and 6.
