@@ -7,7 +7,8 @@
 //! | `state.new` | a complete, durable and closed database | replaces `state` |
 //! | `state.restored` | nothing; it marks a database that may come from a backup, not from the log | kept until a start that does not restore |
 //!
-//! Renaming `state.incoming` to `state.new` is the commit point of an installation.
+//! Renaming `state.incoming` to `state.new` is the commit point of an installation. On Windows, a
+//! program that has one of these files open delays an installation, and after 30 seconds fails it.
 //!
 //! On Unix, a node whose data directory is replaced commits nothing more and exits. Until then, the
 //! user's database can still open files in the new directory outside a commit.
@@ -19,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use runtime::DataDirectory;
+use runtime::in_use::retry_rename;
 
 /// Where a node keeps its database, and whether it may adopt an existing one.
 #[derive(Clone, Debug, Default)]
@@ -190,11 +192,13 @@ impl FileSystem for OsFileSystem {
     }
 
     fn remove(&self, directory: &Path) -> io::Result<()> {
-        fs::remove_dir_all(directory)
+        retry_rename(|| fs::remove_dir_all(directory))
     }
 
     fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
-        fs::rename(source, target)
+        retry_rename(|| fs::rename(source, target))?;
+        // Windows cannot sync the parent directory, and caches a rename until a file is flushed.
+        if cfg!(unix) { Ok(()) } else { sync_any_file(target).map(drop) }
     }
 
     fn sync(&self, directory: &Path) -> io::Result<()> {
@@ -203,9 +207,37 @@ impl FileSystem for OsFileSystem {
     }
 }
 
+/// Syncs the first file below `directory` that can be opened for writing, as Windows requires.
+/// Returns whether there is one.
+fn sync_any_file(directory: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            if sync_any_file(&entry.path())? {
+                return Ok(true);
+            }
+        } else if let Ok(file) = File::options().write(true).open(entry.path()) {
+            return file.sync_all().map(|()| true);
+        }
+    }
+    Ok(false)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sync_finds_nested_file_and_keeps_its_content() {
+        let data = tempfile::tempdir().unwrap();
+        let file = data.path().join("tables/rows");
+        fs::create_dir(data.path().join("tables")).unwrap();
+        assert!(!sync_any_file(data.path()).unwrap());
+
+        fs::write(&file, "rows").unwrap();
+        assert!(sync_any_file(data.path()).unwrap());
+        assert_eq!(fs::read(&file).unwrap(), b"rows");
+    }
 
     #[test]
     fn interrupted_install_recovers_old_or_new_state() {

@@ -194,8 +194,19 @@ impl Write for Spool<'_> {
 }
 
 /// Creates and unlinks a file. The file system frees it when it is closed, even after a crash.
+///
+/// It never opens an existing file. On some systems a name outlives its removal, and then belongs
+/// to an earlier spool that is still being read.
 fn create_unnamed(path: &Path) -> io::Result<File> {
-    let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
+    let create = || File::options().read(true).write(true).create_new(true).open(path);
+    let file = match create() {
+        // A crash may have left the name.
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            fs::remove_file(path)?;
+            create()?
+        }
+        file => file?,
+    };
     fs::remove_file(path)?;
     Ok(file)
 }
@@ -233,5 +244,32 @@ impl Write for ComparingWriter<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_spool_keeps_earlier_one_intact() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("spool");
+        fs::write(&path, "earlier").unwrap();
+        let earlier = File::open(&path).unwrap();
+
+        // This fails if the name stays, and the caller then uses memory.
+        let _later = create_unnamed(&path);
+        assert_eq!(io::read_to_string(earlier).unwrap(), "earlier");
+    }
+
+    #[test]
+    fn spool_replaces_leftover_of_crash() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("spool");
+        fs::write(&path, "leftover").unwrap();
+
+        assert_eq!(io::read_to_string(create_unnamed(&path).unwrap()).unwrap(), "");
+        assert!(!path.exists());
     }
 }
