@@ -89,7 +89,7 @@ impl Log {
         // After a kill, the last records and the file's directory entry may exist only in the page
         // cache.
         file.sync_all()?;
-        sync_directory_of(&path)?;
+        sync_name(&path, &file)?;
 
         let mut log =
             Self { node, path, file, frames, buffer: Vec::new(), is_compaction_due: false };
@@ -150,7 +150,7 @@ impl Log {
         file.sync_all()?;
         fs::rename(&temporary, &self.path)?;
         self.file = file;
-        sync_directory_of(&self.path)
+        sync_name(&self.path, &self.file)
     }
 }
 
@@ -175,10 +175,12 @@ fn open_locked(path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-fn sync_directory_of(path: &Path) -> io::Result<()> {
+/// Makes the name of a file durable. Windows cannot open a directory, and caches a rename until the
+/// file is flushed.
+fn sync_name(path: &Path, file: &File) -> io::Result<()> {
     match path.parent() {
         Some(directory) if cfg!(unix) => File::open(directory)?.sync_all(),
-        _ => Ok(()),
+        _ => file.sync_all(),
     }
 }
 

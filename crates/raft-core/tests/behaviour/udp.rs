@@ -124,7 +124,12 @@ fn checkpoint_deletes_only_obsolete_records() {
 
     let (mut log, _) = Log::open::<String>(&path, NODE).unwrap();
     log.append(&stored(3), Some(Token(2))).unwrap();
+    // Windows lets nobody read a locked file.
+    drop(log);
     assert_eq!(fs::read(&path).unwrap(), bytes, "the checkpoint is not durable yet");
+
+    let (mut log, _) = Log::open::<String>(&path, NODE).unwrap();
+    log.append(&stored(3), Some(Token(2))).unwrap();
     for number in [4, 5] {
         log.append(&stored(number), None).unwrap();
         log.sync().unwrap();
