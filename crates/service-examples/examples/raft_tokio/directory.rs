@@ -130,7 +130,9 @@ fn create(directory: &Path, identity: Identity) -> Result<Identity, Failure> {
     initialize(&Database::create(&draft)?, identity)?;
     draft.persist_noclobber(directory.join(FILE))?;
 
-    // A new name survives a power loss only once its directory is synced.
+    // A new name survives a power loss only once its directory is synced, or on Windows the file.
+    #[cfg(not(unix))]
+    fs::File::options().write(true).open(directory.join(FILE))?.sync_all()?;
     #[cfg(unix)]
     for directory in directory.canonicalize()?.ancestors().take(2) {
         fs::File::open(directory)?.sync_all()?;
