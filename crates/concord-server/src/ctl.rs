@@ -45,7 +45,7 @@ Examples:
   {program} ctl backup monday.resp     all keys, as Redis commands
   {program} ctl restore monday.resp
   {program} ctl import redis://10.0.0.9:6379
-  {program} ctl rescue /var/lib/shop   forced recovery after quorum loss
+  {program} ctl rescue shop-data       forced recovery after quorum loss
   {program} ctl fork copy1 copy2       copies become a cluster of their own
 
 To add a node, start it with: {program} serve --join HOST:PORT

@@ -115,8 +115,12 @@ impl Import {
     fn connect(&self, url: Url) -> Result<Source, BadInput> {
         let name = url.to_string();
         if url.has_tls && self.source_tls_ca.is_none() {
-            let hint = "TLS needs --source-tls-ca. For a public CA, give the system's bundle, \
-                        such as /etc/ssl/certs/ca-certificates.crt";
+            let bundle = if cfg!(windows) {
+                "a PEM file with its certificate"
+            } else {
+                "the system's bundle, such as /etc/ssl/certs/ca-certificates.crt"
+            };
+            let hint = format!("TLS needs --source-tls-ca. For a public CA, give {bundle}");
             return Err(BadInput::at(name, hint));
         }
         let access = Access::read(self.source_password_file.as_deref(), None)?;

@@ -14,7 +14,7 @@
 //! contains a marker is itself incomplete, so that marker replaces ours at the end.
 
 use std::fs::File;
-use std::io::{self, BufReader, Error, Seek};
+use std::io::{self, BufReader, Error, Read, Seek};
 use std::path::Path;
 use std::time::Instant;
 
@@ -86,17 +86,12 @@ fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<(
 
 impl Backup {
     fn open(path: &Path, scan: &mut RestoreScan) -> io::Result<Self> {
-        // Opening a named pipe would wait for its writer.
-        let path = if backup::is_standard_stream(path) { Path::new("/dev/stdin") } else { path };
-        if !path.metadata()?.is_file() {
-            return Err(Error::other(
-                "not a regular file: a restore checks the whole backup before its first write, so save it to a file first",
-            ));
-        }
-
-        let file = File::open(path)?;
+        let mut file = open_regular(path)?;
         let verified =
             backup::verify(&mut BufReader::new(&file), &mut |request| scan.read(request))?;
+
+        // On Windows, a pipe can pass for a regular file until it is read a second time.
+        file.rewind().and_then(|()| file.read_exact(&mut [0])).map_err(|_| not_regular())?;
         Ok(Self { file, verified })
     }
 
@@ -160,6 +155,32 @@ impl Backup {
         })?;
         (0..in_flight).try_for_each(|_| client.skip_reply())
     }
+}
+
+/// Opens a regular file at its beginning. The path `-` stands for standard input.
+fn open_regular(path: &Path) -> io::Result<File> {
+    if !backup::is_standard_stream(path) {
+        // Opening a named pipe would wait for its writer.
+        return if path.metadata()?.is_file() { File::open(path) } else { Err(not_regular()) };
+    }
+
+    #[cfg(unix)]
+    let input = std::os::fd::AsFd::as_fd(&io::stdin()).try_clone_to_owned()?;
+    #[cfg(windows)]
+    let input = std::os::windows::io::AsHandle::as_handle(&io::stdin()).try_clone_to_owned()?;
+
+    let mut file = File::from(input);
+    if !file.metadata().is_ok_and(|it| it.is_file()) {
+        return Err(not_regular());
+    }
+    file.rewind()?;
+    Ok(file)
+}
+
+fn not_regular() -> Error {
+    Error::other(
+        "not a regular file: a restore checks the whole backup before its first write, so save it to a file first",
+    )
 }
 
 /// Sends all writes of a restore. `plan` is `None` if the cluster has no memory limit.

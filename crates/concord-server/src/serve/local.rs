@@ -20,6 +20,8 @@ use crate::say::note;
 /// The delay before a restart, so that users can observe the failover.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
 
+const KILL: &str = if cfg!(windows) { "taskkill /F /PID" } else { "kill -9" };
+
 struct Node {
     id: u32,
     process: Child,
@@ -57,7 +59,7 @@ pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending
     note!("");
     note!("connect to any of them:  redis-cli -p {port}{tls}");
     note!("find the leader:         redis-cli -p {port}{tls} info raft");
-    note!("kill a node:             kill -9 PROCESS");
+    note!("kill a node:             {KILL} PROCESS");
     note!("stop all:                Ctrl-C; the data stays in {}", serve.data.display());
 
     while !stop.load(Ordering::Relaxed) {

@@ -42,8 +42,9 @@ impl Local {
         if !is_loopback_alias(own, &self.resolved) {
             return;
         }
+        let hosts = if cfg!(windows) { "the hosts file" } else { "/etc/hosts" };
         let consequence = if self.bound.client_address.ip().is_loopback() {
-            "other machines cannot reach this node: give --listen, or correct /etc/hosts"
+            &format!("other machines cannot reach this node: give --listen, or correct {hosts}")
         } else {
             "clients and peers are given the name instead"
         };

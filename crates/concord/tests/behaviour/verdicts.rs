@@ -372,7 +372,8 @@ fn histories_next_to_jepsen_run_are_checked() {
         }
 
         let output = concord(&dir, &["check", "runs"]);
-        expect(&output, 1, &[location, "2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"]);
+        let location = location.replace('/', std::path::MAIN_SEPARATOR_STR);
+        expect(&output, 1, &[&location, "2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"]);
         assert_eq!(
             output.err.replace('\\', "/"),
             "skipped in runs: notes.txt, old/n1/server.jsonl, old/n1/steps.json (not a history); \
