@@ -1,11 +1,11 @@
 //! Measures the messages that the simulator delivers per second of CPU time, with and without
-//! faults.
+//! faults. Only Linux reports that time, so other systems measure wall time.
 //!
 //! `cargo run --release -p simulator --example ping`
 
 use std::convert::Infallible;
 use std::fs;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use simulator::transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 use simulator::{
@@ -99,10 +99,10 @@ impl<P: Simulated> Workload<P> for Until {
     }
 }
 
-/// The CPU time of this thread in nanoseconds, or 0 if the system does not report it.
-fn cpu_time_ns() -> u64 {
-    let text = fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
-    text.split(' ').next().and_then(|word| word.parse().ok()).unwrap_or(0)
+/// The CPU time of this thread in nanoseconds, if the system reports it.
+fn cpu_time_ns() -> Option<u64> {
+    let text = fs::read_to_string("/proc/thread-self/schedstat").ok()?;
+    text.split(' ').next()?.parse().ok()
 }
 
 fn measure(
@@ -118,14 +118,18 @@ fn measure(
     };
     let configs: Vec<_> = (0..settings.nodes).map(config).collect();
 
+    let start = Instant::now();
+    let time_ns = || cpu_time_ns().unwrap_or_else(|| start.elapsed().as_nanos() as u64);
+    let clock = if cpu_time_ns().is_some() { "CPU" } else { "wall time" };
+
     let mut rates = Vec::new();
     let mut last: Option<Outcome> = None;
     for seed in 0..7 {
         let mut tape = Tape::seeded(seed);
         tape.reserve(64 << 20);
-        let before_ns = cpu_time_ns();
+        let before_ns = time_ns();
         let outcome = run::<Ping, _, _>(settings, &configs, &mut Until(span), &mut (), tape)?;
-        let took_ns = cpu_time_ns().saturating_sub(before_ns).max(1);
+        let took_ns = time_ns().saturating_sub(before_ns).max(1);
         rates.push(outcome.messages as f64 * 1e3 / took_ns as f64);
         assert!(outcome.holds(), "{:?}", outcome.violation);
         last = Some(outcome);
@@ -134,7 +138,7 @@ fn measure(
     rates.sort_by(f64::total_cmp);
     if let Some(outcome) = last {
         println!(
-            "{name:<33} {:>6.1} M messages/s of CPU ({:.1} to {:.1}), {} messages a run, {:.1} tape bytes a message, hash {:016x}",
+            "{name:<33} {:>6.1} M messages/s of {clock} ({:.1} to {:.1}), {} messages a run, {:.1} tape bytes a message, hash {:016x}",
             rates[3],
             rates[0],
             rates[6],
