@@ -72,7 +72,7 @@ jobs:
       - run: cargo run --bin demo
       - run: cargo run -- sim --seeds 20
       - run: cargo xtask ci
-      - run: cargo bench -- --test
+      - run: cargo bench
 
   # New lints are advisory here, as they are for a user.
   stable-rust:

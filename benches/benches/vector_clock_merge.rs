@@ -3,7 +3,7 @@
 //! It uses the same implementations, batches and result checks as `cargo xtask bench merge`, and
 //! ends with that command's summary. Criterion measures the implementations sequentially in
 //! wall-clock time, including one copy of the clock per batch of up to 16 merges. The summary is
-//! measured afterwards, in CPU time and in interleaved rounds.
+//! measured afterwards, in interleaved rounds, and on Unix in CPU time.
 //!
 //! Without a filter, criterion measures only [`DEFAULT_CONTENDERS`]. A filter selects among all
 //! implementations, as in `cargo bench -- crdts`. The summary does not depend on it.

@@ -9,7 +9,7 @@ mod error;
 pub use error::{Error, ended, print_json, print_line};
 
 mod measure;
-pub use measure::{Sample, Usage, cpu_ns, measure};
+pub use measure::{CLOCK, Sample, Usage, cpu_ns, measure, name_clock};
 
 mod options;
 pub use options::{Options, has_filter};

@@ -5,6 +5,9 @@
 
 use serde::{Deserialize, Serialize};
 
+/// What [`cpu_ns`] measures on this system, for labels such as "CPU time".
+pub const CLOCK: &str = if cfg!(unix) { "CPU" } else { "wall" };
+
 /// The CPU time and allocations of a measured run.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Usage {
@@ -84,6 +87,13 @@ pub fn measure<T>(work: impl FnOnce() -> T) -> (T, Usage) {
         Some(result) => (result, usage),
         None => unreachable!("the counter runs the closure it is given"),
     }
+}
+
+/// Replaces `{clock}` in a text with [`CLOCK`], and `{time}` with its definition.
+#[must_use]
+pub fn name_clock(text: &str) -> String {
+    let time = if cfg!(unix) { "user and system time" } else { "elapsed real time" };
+    text.replace("{clock}", CLOCK).replace("{time}", time)
 }
 
 /// Returns a figure that is derived from allocations, or NaN if those are not counted.

@@ -2,7 +2,7 @@
 
 use crate::error::{note, print_line};
 use crate::measure::format_counted;
-use crate::{Comparison, Error, Rate, Spread};
+use crate::{CLOCK, Comparison, Error, Rate, Spread};
 
 /// Prints rows as they are measured.
 ///
@@ -109,7 +109,7 @@ impl Report {
     /// [`Error::Output`].
     pub fn legend(&self) -> Result<(), Error> {
         self.prose(&format!(
-            "Columns: {} (median of the samples, min..max); CPU nanoseconds, allocations, bytes \
+            "Columns: {} (median of the samples, min..max); {CLOCK} nanoseconds, allocations, bytes \
              allocated and messages per {}; ours/peer is the median of the ratios of the rounds: \
              above 1 we are faster. Allocations are counted only by `cargo xtask bench --allocations`.",
             self.unit, self.operation

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use benches::cap_model::{Answer, Page, Work, ask, run, works};
-use benches::{Error, Options, ended};
+use benches::{Error, Options, ended, name_clock};
 use clap::Parser;
 
 /// Benchmarks quorum and staleness analyses in CPU time, compared with quoracle
@@ -32,10 +32,10 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  Each measurement runs in a new process, with contenders interleaved (A B A B). CPU is user and
-  system time per result, including construction of the system but not process startup.
+  Each measurement runs in a new process, with contenders interleaved (A B A B). {clock} is
+  {time} per result, including construction of the system but not process startup.
   Computations under 100 ms are repeated for that long after a warm-up, and averaged. Times are
-  medians over the rounds, and `x our CPU` is the median of the per-round ratios. A contender
+  medians over the rounds, and `x our {clock}` is the median of the per-round ratios. A contender
   that times out is killed and reported. If results differ by more than 1e-6, the benchmark
   fails.
 Caveats
@@ -64,7 +64,7 @@ fn run_child(case: &str, contender: &str) -> Result<(), Error> {
 fn compare(command: &Command) -> Result<(), Error> {
     let options = command.options;
     let mut page = Page::new(options.json);
-    page.prose(METHOD)?;
+    page.prose(&name_clock(METHOD))?;
     if cfg!(not(feature = "quoracle")) {
         page.prose("\nNO PEER IN THIS BUILD: `cargo xtask bench cap-model` builds it.")?;
     }

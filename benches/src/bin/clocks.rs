@@ -7,7 +7,7 @@ use benches::clocks::{
     Bar, Chain, Changing, Curve, Effort, On, Page, Plot, Size, array, bytes, causal, compare,
     cycles_per_ns, hlc, interval, merge, merge_targets, sparse, time, time_anew, tree,
 };
-use benches::{Error, Options, ended};
+use benches::{Error, Options, ended, name_clock};
 use clap::Parser;
 use clocks::kernel::Kernel;
 
@@ -29,7 +29,7 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  CPU is user and system time of the process. Every contender must first compute the same result
+  {clock} is {time} of the process. Every contender must first compute the same result
   as ours. They then run interleaved (A B C A B C), in rounds of about 2 ms (--quick: 1 ms).
   Times are medians over the rounds, and ratios are medians of the per-round ratios. peer/ours
   above 1 means that we are faster. Inputs and outputs pass through black_box.
@@ -67,7 +67,7 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
     let effort = Effort::of(options);
     let plot = svg.map(Plot::open).transpose()?;
 
-    page.prose(METHOD)?;
+    page.prose(&name_clock(METHOD))?;
     page.prose(&conditions(&kernel, speed))?;
     if cfg!(not(all(feature = "peers", minerva))) {
         page.prose(

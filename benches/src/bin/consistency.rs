@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use benches::consistency::{Case, Outcome, Printer, ask, cases, prepare, run};
-use benches::{Error, Options, ended};
+use benches::{Error, Options, ended, name_clock};
 use clap::Parser;
 
 /// Benchmarks the history checkers against other libraries: CPU time and peak memory
@@ -40,9 +40,9 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  Each measurement runs in a new process, with contenders interleaved (A B A B). CPU is the
-  median user and system time of the check alone. MiB is the peak resident memory, including the
-  input. `x our CPU` is the median of the per-round ratios. A contender that times out is killed
+  Each measurement runs in a new process, with contenders interleaved (A B A B). {clock} is the
+  median {time} of the check alone. MiB is the peak resident memory, including the
+  input. `x our {clock}` is the median of the per-round ratios. A contender that times out is killed
   and reported, and meets no target. Inputs are generated from a fixed seed, or are recorded
   histories.
 Caveats
@@ -70,7 +70,7 @@ fn run_child(case: &str, contender: &str, command: &Command) -> Result<(), Error
 fn compare(command: &Command) -> Result<(), Error> {
     let options = command.options;
     let mut printer = Printer::new(options.json);
-    printer.prose(METHOD)?;
+    printer.prose(&name_clock(METHOD))?;
     if cfg!(not(feature = "peers")) {
         printer
             .prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;

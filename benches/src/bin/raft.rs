@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use benches::raft::{IdleGroups, Load, Survival, contenders, survivals};
-use benches::{Error, Options, Report, ended, interleave};
+use benches::{Error, Options, Report, ended, interleave, name_clock};
 use clap::Parser;
 
 /// Benchmarks Raft against other libraries: commits per CPU-second, allocations, messages
@@ -35,7 +35,7 @@ Method
   9 reads per write: by ReadIndex at the leader. The figures are for one commit with its reads.
   Every proposal is a fresh copy of the payload, and applying it reads its first byte. A warm-up
   of a tenth of the work comes first. At the end, every node must have applied every command.
-  Contenders are interleaved (A B C A B C). CPU is user and system time of the process.
+  Contenders are interleaved (A B C A B C). {clock} is {time} of the process.
 Caveats
   By default raft-rs sends one entry per message. Here it has batch_append, 1 MiB messages, 256
   in flight, and one MsgPropose per batch. With skip_bcast_commit, its followers learn the
@@ -78,9 +78,10 @@ fn run_graphs(options: Options) -> Result<(), Error> {
 }
 
 fn run(options: Options, no_compaction: bool) -> Result<(), Error> {
-    let report = Report::new("raft", "commit", "commits/CPU-s", options.json);
+    let unit = if cfg!(unix) { "commits/CPU-s" } else { "commits/s" };
+    let report = Report::new("raft", "commit", unit, options.json);
     let contenders = contenders();
-    report.prose(METHOD)?;
+    report.prose(&name_clock(METHOD))?;
     for contender in &contenders {
         report.prose(&format!("  {}: {}.", contender.name, contender.features))?;
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use benches::simulator::{Child, Load, contenders};
-use benches::{Error, Options, Report, ended, interleave};
+use benches::{Error, Options, Report, ended, interleave, name_clock};
 use clap::Parser;
 
 /// Benchmarks the simulator against turmoil and madsim: messages per CPU-second
@@ -25,7 +25,7 @@ const METHOD: &str = "\
 Method
   CLIENTSxIN_FLIGHT: each client keeps that many 8-byte requests in flight to one echo server.
   Every node is simulated, and a round trip is two messages. Contenders are interleaved (A B C A
-  B C), with madsim in a child process. CPU is user and system time of the simulation, excluding
+  B C), with madsim in a child process. {clock} is {time} of the simulation, excluding
   setup.
   Our simulator delays every message by a random 1 to 10 ms, records every decision and hashes
   every event. Rows with faults add loss, duplicates, delays, partitions, crashes, pauses and
@@ -44,8 +44,9 @@ fn main() -> ExitCode {
 }
 
 fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
-    let report = Report::new("simulator", "message", "messages/CPU-s", options.json).with_bar(10.0);
-    report.prose(METHOD)?;
+    let unit = if cfg!(unix) { "messages/CPU-s" } else { "messages/s" };
+    let report = Report::new("simulator", "message", unit, options.json).with_bar(10.0);
+    report.prose(&name_clock(METHOD))?;
     report.legend()?;
     if madsim.is_none() {
         report.prose(

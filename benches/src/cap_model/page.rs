@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{Answer, Bar, Done, Work};
 use crate::error::{note, print_line};
-use crate::{Error, Spread};
+use crate::{CLOCK, Error, Spread};
 
 /// The relative tolerance within which two results are equal.
 const TOLERANCE: f64 = 1e-6;
@@ -185,13 +185,13 @@ fn line(row: &Row<'_>) -> String {
         None => line += " -",
     }
     if let Some(ms) = row.cpu_ms {
-        line += &format!(" {ms:>12.4} ms CPU");
+        line += &format!(" {ms:>12.4} ms {CLOCK}");
     }
     if let Some(why) = &row.why {
         line += &format!("  {why}");
     }
     if let (Some(ratio), Some([min, max])) = (row.ratio, row.ratio_range) {
-        line += &format!("  {ratio:.1} x our CPU ({min:.1}..{max:.1})");
+        line += &format!("  {ratio:.1} x our {CLOCK} ({min:.1}..{max:.1})");
     }
     if let Some(bar) = &row.bar {
         line += &match row.met {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::fs::File;
-use std::io::Write as _;
+use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 
 use clocks::kernel::Kernel;
@@ -10,7 +10,7 @@ use clocks::kernel::Kernel;
 use super::merge::{self, CRDTS_BY_REFERENCE, HASH_MAP, MEMCPY, PLAIN, VCLOCK};
 use super::row::{nanoseconds, times};
 use super::{Chain, Changing, Effort, Picture, Row, Timed, array, chart, merge_targets, time_anew};
-use crate::Error;
+use crate::{CLOCK, Error};
 
 /// The name of the case in JSON rows.
 const CASE: &str = "dense merge, half changing";
@@ -47,7 +47,7 @@ impl Curve {
     #[must_use]
     pub fn table(&self, plot: &Plot) -> String {
         let mut lines = vec![
-            "Vector clock merge, half of the slots changing: CPU time per merge".to_owned(),
+            format!("Vector clock merge, half of the slots changing: {CLOCK} time per merge"),
             format!("Processor: {}", processor()),
             format!("Kernel: {}", Kernel::selected()),
             String::new(),
@@ -147,7 +147,8 @@ impl Plot {
     ///
     /// [`Error::Output`].
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let file = File::options().append(true).create(true).open(path);
+        // Windows cannot truncate a file that is open for appending.
+        let file = File::options().write(true).create(true).truncate(false).open(path);
         Ok(Self { path: path.to_owned(), file: file.map_err(|why| write_error(path, &why))? })
     }
 
@@ -171,12 +172,18 @@ impl Plot {
             ),
         };
         let svg = chart(&curve.0, merge::LINES, picture)?;
-        let written = self.file.set_len(0).and_then(|()| (&self.file).write_all(svg.as_bytes()));
-        written.map_err(|why| write_error(&self.path, &why))
+        self.replace(&svg).map_err(|why| write_error(&self.path, &why))
+    }
+
+    fn replace(&self, svg: &str) -> io::Result<()> {
+        let mut file = &self.file;
+        file.set_len(0)?;
+        file.rewind()?;
+        file.write_all(svg.as_bytes())
     }
 }
 
-fn write_error(path: &Path, why: &std::io::Error) -> Error {
+fn write_error(path: &Path, why: &io::Error) -> Error {
     Error::Output { why: format!("{}: {why}", path.display()) }
 }
 
@@ -209,6 +216,22 @@ mod tests {
             "1024 200 160 1.25x 800 4.00x 20000 100x 120000 600x 30000 150x"
         );
         assert!(line.len() < 80, "{line}");
+    }
+
+    #[test]
+    fn plot_keeps_old_content_until_it_is_replaced() {
+        let path = std::env::temp_dir().join(format!("concord-plot-{}.svg", std::process::id()));
+        let content = || std::fs::read_to_string(&path).unwrap();
+        std::fs::write(&path, "the previous plot").unwrap();
+        let plot = Plot::open(&path).unwrap();
+        assert_eq!(content(), "the previous plot");
+
+        for svg in ["a shorter plot", "the last"] {
+            plot.replace(svg).unwrap();
+            assert_eq!(content(), svg);
+        }
+        drop(plot);
+        std::fs::remove_file(&path).unwrap();
     }
 
     #[test]

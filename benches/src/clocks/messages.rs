@@ -12,7 +12,7 @@ pub(super) use self::codecs::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
 use super::merge::merge_plain;
 use super::row::nanoseconds;
 use super::{Bar, Chain, Effort, Random, Row, Timed, time_anew};
-use crate::Error;
+use crate::{CLOCK, Error};
 
 /// The numbers of actors in each clock.
 pub(super) const SIZES: [usize; 6] = [3, 5, 7, 16, 64, 256];
@@ -117,7 +117,7 @@ impl Messages {
     #[must_use]
     pub fn table(&self) -> String {
         let mut table =
-            "A clock in a message: CPU ns to encode, decode and merge it, by actors\n".to_owned();
+            format!("A clock in a message: {CLOCK} ns to encode, decode and merge it, by actors\n");
         let sizes = SIZES.map(|actors| format!("{actors:>7}")).concat();
 
         for cases in self.0.chunks(SIZES.len()).filter(|cases| PRINTED.contains(&cases[0].shape)) {

@@ -9,6 +9,7 @@ use super::merge::{CRDTS_BY_REFERENCE, HASH_MAP, OURS, PLAIN, VCLOCK};
 use super::messages::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
 use super::row::{nanoseconds, times};
 use super::{Curve, Messages, Timed, array};
+use crate::CLOCK;
 
 /// Messages are not measured at the last size.
 const SIZES: [usize; 7] = [3, 5, 7, 16, 64, 256, 1024];
@@ -40,7 +41,7 @@ pub fn summary(curve: &Curve, messages: &Messages) -> String {
     let groups =
         [(VECTOR, merges), (ARRAY, merges), (MESSAGE, SIZES.map(|it| messages.of_slots(it)))];
     format!(
-        "Our CPU time, and below it each peer's time / ours. Under 1x, the peer wins.\n\
+        "Our {CLOCK} time, and below it each peer's time / ours. Under 1x, the peer wins.\n\
          {}, {} kernel\n\n{:30}{}{}\n\n\
          By dots: each (actor, counter) is applied in turn, so no clock is cloned.",
         processor(),

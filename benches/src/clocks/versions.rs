@@ -13,7 +13,7 @@ use super::data::{Meeting, random_pairs};
 use super::merge::{CRDTS, CRDTS_BY_REFERENCE, State, VCLOCK};
 use super::row::{nanoseconds, times};
 use super::{Chain, Changing, Contender, Effort, Row, Timed, time_anew};
-use crate::Error;
+use crate::{CLOCK, Error};
 
 /// The numbers of actors in each clock.
 const SIZES: [usize; 3] = [5, 16, 64];
@@ -63,7 +63,8 @@ impl Versions {
     /// Formats an 80-column table with one row per case.
     #[must_use]
     pub fn table(&self) -> String {
-        let title = "VersionVector merge: CPU time per merge, and the speedup over each peer";
+        let title =
+            format!("VersionVector merge: {CLOCK} time per merge, and the speedup over each peer");
         let mut table = format!("{title}\n\n{:<24}{:>8}", "actors", "ns");
         for heading in HEADINGS {
             let _ = write!(table, "{heading:>11}");

@@ -2,8 +2,8 @@
 
 use super::row::Row;
 use super::{Case, Outcome};
-use crate::Error;
 use crate::error::{note, print_line};
+use crate::{CLOCK, Error};
 
 /// Prints results as they are measured, and finally the targets that were missed.
 #[derive(Debug)]
@@ -100,13 +100,13 @@ impl Printer {
 fn text_line(row: &Row<'_>) -> String {
     let mut line = format!("  {:<20} {:<22}", row.contender, row.verdict);
     if let (Some(cpu), Some(peak)) = (row.cpu_s, row.peak_mib) {
-        line += &format!(" {cpu:>9.4} s CPU {peak:>8.1} MiB");
+        line += &format!(" {cpu:>9.4} s {CLOCK} {peak:>8.1} MiB");
     }
     if let Some(rate) = row.rate {
         line += &format!("  {:>8.3} M {}s/s", rate / 1e6, row.item);
     }
     if let Some(ratio) = row.ratio {
-        line += &format!("  {ratio:.1} x our CPU");
+        line += &format!("  {ratio:.1} x our {CLOCK}");
     }
     if let (Some(targets), Some(met)) = (&row.targets, row.met) {
         line += &format!("  target {targets} {}", if met { "met" } else { "NOT met" });

@@ -28,12 +28,16 @@ struct Metric {
 }
 
 const METRICS: [Metric; 5] = [
-    Metric { pointer: "/ns", unit: "CPU ns", is_rate: false },
-    Metric { pointer: "/cost/cpu_ns", unit: "CPU ns", is_rate: false },
+    Metric { pointer: "/ns", unit: NANOSECONDS, is_rate: false },
+    Metric { pointer: "/cost/cpu_ns", unit: NANOSECONDS, is_rate: false },
     Metric { pointer: "/cpu_us", unit: "CPU us", is_rate: false },
-    Metric { pointer: "/cpu_s", unit: "CPU s", is_rate: false },
+    Metric { pointer: "/cpu_s", unit: SECONDS, is_rate: false },
     Metric { pointer: "/operations_per_second", unit: "per s", is_rate: true },
 ];
+
+// The benchmarks have a CPU clock only on Unix.
+const NANOSECONDS: &str = if cfg!(unix) { "CPU ns" } else { "wall ns" };
+const SECONDS: &str = if cfg!(unix) { "CPU s" } else { "wall s" };
 
 /// One measurement of one run.
 struct Measurement {

@@ -10,7 +10,7 @@ use std::hint::black_box;
 use std::process::ExitCode;
 
 use benches::clocks::{Contender, Effort, Random, Row, Timed, time_anew};
-use benches::{Error, Options, ended, print_json, print_line};
+use benches::{Error, Options, ended, name_clock, print_json, print_line};
 use clap::Parser;
 use crdt::{Counter, DeltaSet, Diff, HlcStamp, LwwRegister, Merge, MvRegister, OrMap, OrSet};
 use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Map, Orswot, PNCounter};
@@ -61,7 +61,7 @@ fn run(options: Options) -> Result<(), Error> {
     ];
 
     if !options.json {
-        print_line(HEADING)?;
+        print_line(&name_clock(HEADING))?;
     }
     for (case, contenders, load) in cases {
         let timed = time_anew(case, || contenders(load), Effort::of(options))?;
@@ -78,7 +78,7 @@ fn run(options: Options) -> Result<(), Error> {
 }
 
 const HEADING: &str = "\
-CRDT merge: CPU time per merge. speedup: the time of crdts 7.3.2 / ours.
+CRDT merge: {clock} time per merge. speedup: the time of crdts 7.3.2 / ours.
 crdts merges by value: `owned` leaves out the clone and the drop of the argument.
 `20 + 2`: the replicas share 20 updates, and each has 2 more.
 
