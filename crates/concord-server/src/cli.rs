@@ -21,7 +21,7 @@ Examples:
   concord-server ctl status        the state of every node")]
 enum Command {
     Serve(Box<Serve>),
-    Ctl(Ctl),
+    Ctl(Box<Ctl>),
 }
 
 /// Runs the subcommand that is given on the command line.
