@@ -15,7 +15,13 @@ pub(crate) fn silenced<T>(work: impl FnOnce() -> T) -> T {
     use std::panic::{self, AssertUnwindSafe};
     use std::sync::Once;
 
-    thread_local!(static IS_SILENT: Cell<bool> = const { Cell::new(false) });
+    thread_local! {
+        #[cfg_attr(
+            all(windows, target_env = "gnu"),
+            allow(clippy::missing_const_for_thread_local, reason = "a false positive: it is `const`")
+        )]
+        static IS_SILENT: Cell<bool> = const { Cell::new(false) };
+    }
     static WRAP_HOOK: Once = Once::new();
     WRAP_HOOK.call_once(|| {
         let hook = panic::take_hook();

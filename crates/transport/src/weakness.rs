@@ -7,6 +7,10 @@ use core::cell::Cell;
 #[cfg(feature = "weaken")]
 std::thread_local! {
     /// The bug injected on this thread, and whether a process has queried it.
+    #[cfg_attr(
+        all(windows, target_env = "gnu"),
+        allow(clippy::missing_const_for_thread_local, reason = "a false positive: it is `const`")
+    )]
     static INJECTED: Cell<(Option<&'static str>, bool)> = const { Cell::new((None, false)) };
 }
 
