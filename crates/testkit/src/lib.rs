@@ -4,6 +4,8 @@ pub mod fixture;
 
 pub mod links;
 
+pub mod load;
+
 pub mod network;
 
 pub mod process;

@@ -1,16 +1,19 @@
 //! A [`Cluster`] on FIFO links with limited bandwidth.
 //!
 //! A link transmits one message at a time, and queues the others without a limit, so a protocol
-//! that sends too much delays itself. Messages only declare their size.
+//! that sends too much delays itself. With [`Links::with_send_queue`], it has the priorities and
+//! limits of `runtime` instead. Messages only declare their size.
 //!
 //! | state of a message | until | lost if |
 //! |---|---|---|
-//! | sent | the next event | its target is down, or [`Links::drop_if`] selects it |
+//! | sent | the next event | its target is down, [`Links::drop_if`] selects it, or the send queue is full |
 //! | queued | its last byte is transmitted | [`Links::stop`] stops its source or target |
 //! | propagating | the latency has passed | on arrival, its route is cut or its target is down |
 //!
 //! Time jumps from event to event. An event is the end of a transmission, an arrival or a timer.
 //! Simultaneous events are executed in that order. Disks sync immediately.
+
+mod queue;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Deref, DerefMut};
@@ -20,6 +23,9 @@ use std::{fmt, mem};
 use transport::cluster::{Cluster, Monitor};
 use transport::network::Envelope;
 use transport::{NodeId, Recover, Time};
+
+pub use queue::SendQueue;
+use queue::{Frame, Queue, has_reserve};
 
 /// More consecutive events at one instant mean that a timer never stops firing.
 const SIMULTANEOUS_EVENTS_MAX: u32 = 1_000_000;
@@ -93,6 +99,9 @@ pub struct Links<P: Recover, M = ()> {
     shape: Shape,
     size: Size<P::Message>,
     is_dropped: Filter<P::Message>,
+    send_queue: Option<SendQueue<P::Message>>,
+    /// The number of messages that a full send queue has dropped.
+    overflows: u64,
     /// The links that are transmitting.
     busy: BTreeMap<LinkId, Link<P::Message>>,
     /// Ordered by arrival time, because the latency is constant.
@@ -114,8 +123,9 @@ enum LinkId {
 }
 
 struct Link<T> {
-    /// Never empty.
-    queue: VecDeque<Envelope<T>>,
+    /// The message in transmission.
+    first: Frame<T>,
+    queue: Queue<T>,
     /// When the transmission of the first message ends.
     first_ends: Time,
 }
@@ -140,11 +150,20 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
             shape,
             size: Box::new(size),
             is_dropped: Box::new(|_| false),
+            send_queue: None,
+            overflows: 0,
             busy: BTreeMap::new(),
             propagating: VecDeque::new(),
             sent_bytes: BTreeMap::new(),
             simultaneous_events: 0,
         }
+    }
+
+    /// Gives each link the send queue of `runtime`, with its default limit.
+    #[must_use]
+    pub fn with_send_queue(self, send_queue: SendQueue<P::Message>) -> Self {
+        assert_eq!(self.shape.sharing, Sharing::Separate, "each peer has its own send queue");
+        Self { send_queue: Some(send_queue), ..self }
     }
 
     /// Drops the messages sent from now on that `filter` selects, before they use any bandwidth.
@@ -172,7 +191,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
 
         let survives = |it: &Envelope<P::Message>| it.source != id && it.target != id;
         for (link_id, mut link) in mem::take(&mut self.busy) {
-            let first_survives = survives(&link.queue[0]);
+            let first_survives = survives(&link.first.envelope);
             link.queue.retain(survives);
             if first_survives {
                 self.busy.insert(link_id, link);
@@ -193,8 +212,8 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
         self.advance_to(time);
         match event {
             Event::Transmitted(id) => {
-                let mut queue = self.busy.remove(&id).unwrap().queue;
-                self.propagating.push_back((time + self.shape.latency, queue.pop_front().unwrap()));
+                let Link { first, queue, .. } = self.busy.remove(&id).unwrap();
+                self.propagating.push_back((time + self.shape.latency, first.envelope));
                 self.transmit(id, queue);
             }
             Event::Arrival => {
@@ -246,32 +265,59 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
     /// The bytes of the messages that are not yet completely transmitted.
     #[must_use]
     pub fn queued_bytes(&self) -> usize {
-        let queued = self.busy.values().flat_map(|link| &link.queue);
-        queued.map(|envelope| (self.size)(&envelope.message)).sum()
+        self.busy.values().map(|link| link.first.bytes + link.queue.bytes()).sum()
+    }
+
+    /// The number of messages that a full [send queue](Self::with_send_queue) has dropped.
+    #[must_use]
+    pub const fn overflows(&self) -> u64 {
+        self.overflows
     }
 
     fn enqueue_sent(&mut self) {
         while let Some(envelope) = self.cluster.wire.pop_front() {
             let Envelope { source, target, .. } = envelope;
-            *self.sent_bytes.entry((source, target)).or_default() += (self.size)(&envelope.message);
+            let bytes = (self.size)(&envelope.message);
+            *self.sent_bytes.entry((source, target)).or_default() += bytes;
             if (self.is_dropped)(&envelope) || self.process(target).is_none() {
                 continue;
             }
 
             let id = self.shape.link(source, target);
+            let is_bulk =
+                self.send_queue.as_ref().is_some_and(|it| (it.is_bulk)(&envelope.message));
+            if !self.has_room(id, &envelope, is_bulk) {
+                self.overflows += 1;
+                continue;
+            }
+
+            let frame = Frame { envelope, bytes };
             match self.busy.get_mut(&id) {
-                Some(link) => link.queue.push_back(envelope),
-                None => self.transmit(id, VecDeque::from([envelope])),
+                Some(link) => link.queue.push(frame, is_bulk),
+                None => self.begin_frame(id, frame, Queue::new()),
             }
         }
     }
 
+    fn has_room(&self, id: LinkId, envelope: &Envelope<P::Message>, is_bulk: bool) -> bool {
+        let (Some(send_queue), Some(link)) = (&self.send_queue, self.busy.get(&id)) else {
+            return true;
+        };
+        let own = self.busy.values().filter(|it| it.first.envelope.source == envelope.source);
+        link.queue.has_room(is_bulk)
+            || (send_queue.is_response)(&envelope.message) && has_reserve(own.map(|it| &it.queue))
+    }
+
     /// Begins to transmit `queue` on an idle link.
-    fn transmit(&mut self, id: LinkId, queue: VecDeque<Envelope<P::Message>>) {
-        if let Some(first) = queue.front() {
-            let first_ends = self.now() + self.shape.time_for((self.size)(&first.message));
-            self.busy.insert(id, Link { queue, first_ends });
+    fn transmit(&mut self, id: LinkId, mut queue: Queue<P::Message>) {
+        if let Some(first) = queue.pop() {
+            self.begin_frame(id, first, queue);
         }
+    }
+
+    fn begin_frame(&mut self, id: LinkId, first: Frame<P::Message>, queue: Queue<P::Message>) {
+        let first_ends = self.now() + self.shape.time_for(first.bytes);
+        self.busy.insert(id, Link { first, queue, first_ends });
     }
 
     fn advance_to(&mut self, time: Time) {
