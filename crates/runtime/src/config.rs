@@ -188,7 +188,8 @@ impl Config {
     }
 
     /// Sets the size of the send buffer for each peer, and for the node itself. Further messages
-    /// are dropped. It also limits how much is read from each peer during a long step.
+    /// are dropped, with the warning `messages-dropped` if their link is up. Bulk messages may fill
+    /// half of it, and [responses](crate::Runtime::start_with_responses) have a reserve. It also limits how much is read from each peer during a long step.
     #[must_use]
     pub const fn link_bytes_max(mut self, bytes_max: usize) -> Self {
         self.link_bytes_max = bytes_max;

@@ -9,6 +9,7 @@ use transport::codec::{Bincode, Codec};
 use transport::environment::{ClusterVersions, EffectOf, Gate, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
+use crate::links::FrameKind;
 use crate::log::{Frames, Writer};
 use crate::loopback::Loopback;
 use crate::notice::Notifier;
@@ -33,8 +34,14 @@ pub(crate) struct Core<P: Process, H> {
     has_log: bool,
     rewrite: Option<PendingRewrite>,
     pub(crate) monitor: Monitor,
-    is_bulk: fn(&P::Message) -> bool,
+    classifier: Classifier<P::Message>,
     pub(crate) outputs: Outputs<H>,
+}
+
+/// Tells the [`FrameKind`] of a message.
+pub(crate) struct Classifier<M> {
+    pub(crate) is_bulk: fn(&M) -> bool,
+    pub(crate) is_response: fn(&M) -> bool,
 }
 
 /// A rewrite of the log that is not durable yet.
@@ -71,7 +78,7 @@ where
         process: P,
         newest: Token,
         seed: u64,
-        is_bulk: fn(&P::Message) -> bool,
+        classifier: Classifier<P::Message>,
         monitor: Monitor,
         outputs: Outputs<H>,
     ) -> Self {
@@ -85,7 +92,7 @@ where
             has_log: false,
             rewrite: None,
             monitor,
-            is_bulk,
+            classifier,
             outputs,
         }
     }
@@ -142,7 +149,7 @@ where
         }
         for effect in self.effects.drain() {
             if let Some(effect) = self.gate.pass(effect)? {
-                self.outputs.execute::<P>(effect, self.is_bulk)?;
+                self.outputs.execute::<P>(effect, &self.classifier)?;
             }
         }
         Ok(())
@@ -192,7 +199,7 @@ where
         self.rewrite.take_if(|rewrite| rewrite.last <= token);
         self.outputs.sockets.lock().durable(token);
         for effect in self.gate.durable(token) {
-            self.outputs.execute::<P>(effect, self.is_bulk)?;
+            self.outputs.execute::<P>(effect, &self.classifier)?;
         }
         self.step(Input::Durable(token))
     }
@@ -230,7 +237,7 @@ impl<H> Outputs<H> {
     fn execute<P>(
         &mut self,
         effect: EffectOf<P>,
-        is_bulk: fn(&P::Message) -> bool,
+        classifier: &Classifier<P::Message>,
     ) -> Result<(), Error>
     where
         P: Process,
@@ -244,8 +251,11 @@ impl<H> Outputs<H> {
                 let sent = if to == self.loopback.node {
                     self.loopback.push(&message)
                 } else {
-                    let is_bulk = is_bulk(&message);
-                    self.sockets.lock().send(to, &message, is_bulk)
+                    let kind = FrameKind {
+                        is_bulk: (classifier.is_bulk)(&message),
+                        is_response: (classifier.is_response)(&message),
+                    };
+                    self.sockets.lock().send(to, &message, kind)
                 };
                 if let Err(error) = sent {
                     let reason = error.to_string();

@@ -25,6 +25,7 @@ pub enum Notice {
     /// | `step-beyond-limit` | a step has exceeded [`Config::step_limit`](crate::Config::step_limit) |
     /// | `entry-failed` | the process has panicked while it applied a log entry; the node exits |
     /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
+    /// | `messages-dropped` | the send queue of a connected link is full: see [`Config::link_bytes_max`](crate::Config::link_bytes_max) |
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
     /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |

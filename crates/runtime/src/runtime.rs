@@ -14,7 +14,7 @@ use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
 use crate::bootstrap::{self, Cluster, View};
-use crate::core::{Core, Outputs};
+use crate::core::{Classifier, Core, Outputs};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
@@ -112,7 +112,7 @@ where
     /// Like [`start`](Self::start), with a lower priority for the messages for which `is_bulk` is
     /// true, such as snapshot chunks. Other messages to the same peer overtake them, and each class
     /// keeps its order. So a heartbeat waits for at most one bulk message, and for the socket
-    /// buffers.
+    /// buffers. On a saturated link, each class gets half of the bytes.
     ///
     /// ```
     /// use runtime::transport::Recover;
@@ -130,10 +130,28 @@ where
     ///
     /// The same as [`start`](Self::start).
     pub fn start_with_bulk<H: Handler<P::Event>>(
+        config: Config,
+        protocol: &P::Config,
+        handler: H,
+        is_bulk: fn(&P::Message) -> bool,
+    ) -> Result<Self, Error> {
+        Self::start_with_responses(config, protocol, handler, is_bulk, |_| false)
+    }
+
+    /// Like [`start_with_bulk`](Self::start_with_bulk), for a protocol with responses that nothing
+    /// repeats, such as `replica::Routed`. When a send queue is full, the messages for which
+    /// `is_response` is true use a reserve of four times [`Config::link_bytes_max`], which all links
+    /// share.
+    ///
+    /// # Errors
+    ///
+    /// The same as [`start`](Self::start).
+    pub fn start_with_responses<H: Handler<P::Event>>(
         mut config: Config,
         protocol: &P::Config,
         handler: H,
         is_bulk: fn(&P::Message) -> bool,
+        is_response: fn(&P::Message) -> bool,
     ) -> Result<Self, Error> {
         config.check()?;
         let data = match &config.bootstrap {
@@ -201,7 +219,14 @@ where
         };
         let event_loop = EventLoop {
             alarm: Arc::clone(&alarm),
-            core: Core::new(process, newest, seed(), is_bulk, monitor, outputs),
+            core: Core::new(
+                process,
+                newest,
+                seed(),
+                Classifier { is_bulk, is_response },
+                monitor,
+                outputs,
+            ),
             requests: requests_in,
             is_closed: Arc::clone(&is_closed),
             commands: commands_in,

@@ -20,7 +20,9 @@ use transport::environment::{Change, ClusterVersions, Keepalives};
 use transport::{Effects, NodeId, Process, Time, Token, Warning};
 
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
-use crate::links::{CHUNK_BYTES, Connection, Directory, Presence, Queue, Socket, Target};
+use crate::links::{
+    CHUNK_BYTES, Connection, Directory, FrameKind, Presence, Queue, Socket, Target, has_reserve,
+};
 use crate::log::segment_name;
 use crate::{Alarm, Error, LinkStatus, Notice, Tls};
 
@@ -341,24 +343,24 @@ impl Sockets {
         &mut self,
         peer: NodeId,
         message: &M,
-        is_bulk: bool,
+        kind: FrameKind,
     ) -> Result<(), FrameError> {
         let mut held_count = None;
         let destination = match self.lifecycle.route(peer) {
-            Route::Send(id) => {
+            Route::Send(id) if self.accepts(id, peer, kind) => {
                 self.connections.get_mut(&id).and_then(|it| Some((it.format?, &mut it.queue)))
             }
             Route::Hold => {
                 let Held { queue, messages } = self.held.entry(peer).or_default();
                 held_count = Some(messages);
-                Some((self.lifecycle.newest_format(), queue))
+                let has_room = queue.has_room(kind.is_bulk, self.link_bytes_max);
+                has_room.then(|| (self.lifecycle.newest_format(), queue))
             }
-            Route::Drop => None,
+            Route::Send(_) | Route::Drop => None,
         };
 
-        let encoded = destination.and_then(|(format, queue)| {
-            let buffer = queue.buffer_for(is_bulk, self.link_bytes_max)?;
-            Some(format.encode(self.lifecycle.header(peer), message, buffer))
+        let encoded = destination.map(|(format, queue)| {
+            format.encode(self.lifecycle.header(peer), message, queue.buffer(kind.is_bulk))
         });
         match (&encoded, held_count) {
             (Some(Ok(())), Some(count)) => *count += 1,
@@ -366,6 +368,27 @@ impl Sockets {
             _ => self.dropped += 1,
         }
         encoded.unwrap_or(Ok(()))
+    }
+
+    /// Whether the connection to `peer` has room for a frame. Warns if it has none.
+    fn accepts(&mut self, id: ConnectionId, peer: NodeId, kind: FrameKind) -> bool {
+        let Some(Connection { queue, .. }) = self.connections.get(&id) else {
+            return false;
+        };
+        let queues = self.connections.values().map(|connection| &connection.queue);
+        if queue.has_room(kind.is_bulk, self.link_bytes_max)
+            || kind.is_response && has_reserve(queues, self.link_bytes_max)
+        {
+            return true;
+        }
+
+        let text = format_args!(
+            "the send queue for node {} is full at {} bytes, so messages are dropped: that node is paused, or its link is too slow for the load",
+            peer.0,
+            queue.len()
+        );
+        self.lifecycle.warn(Warning::new("messages-dropped", text));
+        false
     }
 
     /// Returns the next message, reading the connections round-robin.
@@ -439,7 +462,7 @@ impl Sockets {
         let due: Vec<_> = due.map(|(peer, bytes)| (peer, Bincode.decode::<M>(bytes))).collect();
         for (peer, message) in due {
             // An error was reported when the message was first sent.
-            let _ = message.and_then(|message| self.send(peer, &message, false));
+            let _ = message.and_then(|message| self.send(peer, &message, FrameKind::default()));
         }
         self.flush(Instant::now());
     }

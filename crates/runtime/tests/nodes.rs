@@ -7,7 +7,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
-use runtime::{Config, Error, Runtime, Unavailable};
+use runtime::{Config, Error, Notice, Runtime, Unavailable};
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
@@ -381,6 +381,8 @@ fn send_buffer_is_bounded_for_stalled_peer() {
     let dir = tempfile::tempdir().unwrap();
     let peer = listen();
     let config = node_config(dir.path()).peer(NodeId(2), peer.local_addr().unwrap());
+    let (notify, notices) = mpsc::channel();
+    let config = config.on_notice(move |notice| drop(notify.send(notice)));
     let node = Node::start(config.link_bytes_max(1 << 20), &[NodeId(2)]).unwrap();
     let _stream = accept_handshake(&peer);
     wait("the link", || node.links_up() == 1);
@@ -392,7 +394,38 @@ fn send_buffer_is_bounded_for_stalled_peer() {
 
     let status = node.runtime.status().unwrap();
     assert!(status.links[0].waiting_bytes <= (1 << 20) + 20_000);
-    assert!(status.dropped > 0);
+    assert!(status.dropped > 1);
+
+    let warnings = notices.try_iter().filter_map(|notice| match notice {
+        Notice::Warning(warning) if warning.kind == "messages-dropped" => Some(warning.message),
+        _ => None,
+    });
+    let warnings: Vec<_> = warnings.collect();
+    assert!(matches!(&warnings[..], [only] if only.contains("for node 2")), "{warnings:?}");
+}
+
+#[test]
+fn responses_use_bounded_reserve() {
+    let dir = tempfile::tempdir().unwrap();
+    let peer = listen();
+    let config = node_config(dir.path()).peer(NodeId(2), peer.local_addr().unwrap());
+    let (sender, events) = mpsc::channel();
+    let handler = move |number| sender.send(number).unwrap_or_default();
+    let config = config.link_bytes_max(1 << 20);
+    let runtime: Runtime<Collector> =
+        Runtime::start_with_responses(config, &vec![NodeId(2)], handler, |_| true, |_| true)
+            .unwrap();
+    let _stream = accept_handshake(&peer);
+    wait("the link", || runtime.status().unwrap().links[0].down.is_none());
+
+    for number in 0..200 {
+        runtime.request((number, 100_000)).unwrap();
+        assert_eq!(events.recv_timeout(WAIT_MAX), Ok(number));
+    }
+
+    // Half of the queue, and four times its size.
+    let waiting_bytes = runtime.status().unwrap().links[0].waiting_bytes;
+    assert!((4 << 20..5 << 20).contains(&waiting_bytes), "{waiting_bytes}");
 }
 
 #[test]

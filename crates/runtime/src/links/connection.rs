@@ -95,7 +95,7 @@ impl Connection {
     /// Sends handshake bytes immediately, or queues a heartbeat.
     pub(crate) fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.format.is_some() {
-            self.queue.buffer_for(false, usize::MAX).into_iter().for_each(|it| it.extend(bytes));
+            self.queue.buffer(false).extend(bytes);
         } else if let Socket::Connected(stream) = &mut self.socket {
             // The send buffer of a new socket always has space for the handshake.
             stream.write_all(bytes)?;

@@ -1,8 +1,18 @@
 //! The send queue of a link, with two priorities.
 //!
 //! Bulk frames have the lower priority, so that a heartbeat is not stuck behind a snapshot. A
-//! partly written frame is always finished first. To prevent starvation, one bulk frame is sent
-//! after every [`OVERTAKE_BYTES_MAX`] bytes of ordinary frames.
+//! partly written frame is always finished first. To prevent starvation, a bulk frame is sent once
+//! as many bytes as it has, or [`OVERTAKE_BYTES_MAX`], have overtaken it. So both kinds get half of
+//! a saturated link.
+//!
+//! | frame | is dropped when |
+//! |---|---|
+//! | bulk | the queue is half full |
+//! | ordinary | the queue is full. Bulk frames count as half of it at most |
+//! | a response, of either priority | the above holds, and the *reserve* is used up |
+//!
+//! Nothing repeats a response, and its size is known only after its request was executed. So all
+//! links of a node share a reserve of [`RESERVE_QUEUES`] queues for a burst of responses.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -12,6 +22,8 @@ use crate::Stream;
 
 const HEADER_BYTES: usize = Framing::<Bincode>::HEADER_BYTES;
 const OVERTAKE_BYTES_MAX: usize = 4 << 20;
+/// The size of the reserve, in queues.
+const RESERVE_QUEUES: usize = 4;
 /// How much memory an empty queue keeps.
 const RETAINED_BYTES: usize = 1 << 18;
 
@@ -20,8 +32,21 @@ const RETAINED_BYTES: usize = 1 << 18;
 pub(crate) struct Queue {
     ordinary: Frames,
     bulk: Frames,
-    /// The number of bytes that have overtaken the first bulk frame.
+    /// The bytes that have overtaken bulk frames, less the bulk bytes sent since.
     overtaken: usize,
+}
+
+/// How a queue treats a frame.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FrameKind {
+    pub(crate) is_bulk: bool,
+    pub(crate) is_response: bool,
+}
+
+/// Whether these queues, each limited to `bytes_max`, have left a part of their reserve.
+pub(crate) fn has_reserve<'a>(queues: impl Iterator<Item = &'a Queue>, bytes_max: usize) -> bool {
+    let used: usize = queues.map(|queue| queue.len().saturating_sub(bytes_max / 2)).sum();
+    used < bytes_max.saturating_mul(RESERVE_QUEUES)
 }
 
 /// A sequence of frames, of which the first `sent` bytes have been written.
@@ -34,13 +59,18 @@ struct Frames {
 }
 
 impl Queue {
-    /// The buffer to append a frame to, or `None` if the queue is full. Bulk frames may fill only
-    /// half of the queue.
-    pub(crate) fn buffer_for(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
-        let waiting = self.len();
-        match is_bulk {
-            true => (waiting < bytes_max / 2).then_some(&mut self.bulk.bytes),
-            false => (waiting < bytes_max).then_some(&mut self.ordinary.bytes),
+    /// The buffer to append a frame to.
+    pub(crate) const fn buffer(&mut self, is_bulk: bool) -> &mut Vec<u8> {
+        if is_bulk { &mut self.bulk.bytes } else { &mut self.ordinary.bytes }
+    }
+
+    /// Whether a frame fits without the reserve.
+    pub(crate) fn has_room(&self, is_bulk: bool, bytes_max: usize) -> bool {
+        let half = bytes_max / 2;
+        if is_bulk {
+            self.len() < half
+        } else {
+            self.ordinary.len() + self.bulk.len().min(half) < bytes_max
         }
     }
 
@@ -97,10 +127,13 @@ impl Queue {
     /// Marks `count` bytes as written.
     fn advance(&mut self, count: usize) {
         if self.is_bulk_next() {
-            self.overtaken = 0;
             self.bulk.advance(count);
+            let has_more = self.bulk.len() > 0;
+            self.overtaken = if has_more { self.overtaken.saturating_sub(count) } else { 0 };
         } else {
-            self.overtaken += count * usize::from(self.bulk.len() > 0);
+            if self.bulk.len() > 0 {
+                self.overtaken = OVERTAKE_BYTES_MAX.min(self.overtaken + count);
+            }
             self.ordinary.advance(count);
         }
     }
@@ -111,15 +144,17 @@ impl Queue {
         self.bulk.shrink();
     }
 
-    const fn is_bulk_next(&self) -> bool {
+    fn is_bulk_next(&self) -> bool {
         if self.bulk.len() == 0 || self.ordinary.is_mid_frame() {
             return false;
         }
         self.ordinary.len() == 0 || self.bulk.is_mid_frame() || self.is_bulk_due()
     }
 
-    const fn is_bulk_due(&self) -> bool {
-        self.bulk.len() > 0 && self.overtaken >= OVERTAKE_BYTES_MAX
+    /// Whether the first whole bulk frame has waited for its share of the link.
+    fn is_bulk_due(&self) -> bool {
+        let next_len = || frame_len(&self.bulk.bytes[self.bulk.frame_end..]);
+        self.bulk.len() > 0 && self.overtaken >= next_len().min(OVERTAKE_BYTES_MAX)
     }
 }
 
@@ -168,7 +203,7 @@ mod tests {
     const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 20);
 
     fn push(queue: &mut Queue, is_bulk: bool, number: u32, len: usize) {
-        let buffer = queue.buffer_for(is_bulk, usize::MAX).unwrap();
+        let buffer = queue.buffer(is_bulk);
         FRAMING.encode(&(number, vec![7_u8; len]), buffer).unwrap();
     }
 
@@ -214,30 +249,40 @@ mod tests {
     }
 
     #[test]
-    fn bulk_frames_do_not_starve() {
+    fn bulk_frames_get_half_of_saturated_link() {
         let (mut queue, mut written) = (Queue::default(), Vec::new());
-        push(&mut queue, true, 1, 1_000);
-        for number in 2..12 {
-            push(&mut queue, false, number, 1 << 19);
-            push(&mut queue, false, number, 1 << 19);
-            write(&mut queue, &mut written, 1 << 20);
-        }
+        (0..100).for_each(|_| push(&mut queue, true, 1, 10_000));
+        (0..1_000).for_each(|_| push(&mut queue, false, 0, 1_000));
         while !queue.is_empty() {
-            write(&mut queue, &mut written, 1 << 20);
+            write(&mut queue, &mut written, 1_500);
         }
 
-        let numbers = numbers(&written);
-        let index = numbers.iter().position(|&number| number == 1).unwrap();
-        assert!((8..11).contains(&index), "{numbers:?}");
+        // Ten ordinary frames have as many bytes as a bulk frame.
+        let bulk: u32 = numbers(&written)[..550].iter().sum();
+        assert!((45..=55).contains(&bulk), "{bulk}");
     }
 
     #[test]
     fn bulk_fills_only_half_of_queue() {
         let mut queue = Queue::default();
-        while let Some(buffer) = queue.buffer_for(true, 10_000) {
-            FRAMING.encode(&vec![7_u8; 1_000], buffer).unwrap();
+        while queue.has_room(true, 10_000) {
+            push(&mut queue, true, 0, 1_000);
         }
         assert!((5_000..6_100).contains(&queue.len()));
-        assert!(queue.buffer_for(false, 10_000).is_some());
+        assert!(queue.has_room(false, 10_000));
+    }
+
+    #[test]
+    fn links_share_reserve_and_keep_room_for_heartbeats() {
+        let mut queues = [Queue::default(), Queue::default()];
+        for turn in 0..100 {
+            if has_reserve(queues.iter(), 10_000) {
+                push(&mut queues[turn % 2], true, 0, 1_000);
+            }
+        }
+
+        let total = queues[0].len() + queues[1].len();
+        assert!((50_000..51_100).contains(&total), "{total}");
+        assert!(queues.iter().all(|queue| queue.has_room(false, 10_000)));
     }
 }
