@@ -9,6 +9,7 @@ use core::time::Duration;
 /// | `request_timeout` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
 /// | `resend_interval` | none | when a forwarded request that is safe to repeat is sent again |
 /// | `requests_max` | 65,536 | the limit on open requests of a [`Routed`](crate::Routed) node, and on blocked requests |
+/// | `window_bytes` | 8 MiB | how much a [`Routed`](crate::Routed) node has in flight before further requests wait |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
 /// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state with an empty log keeps the node out of the cluster |
 /// | `track_health` | no | whether a [`Routed`](crate::Routed) node tracks its readiness and alerts |
@@ -22,6 +23,7 @@ pub struct Config<M> {
     pub(crate) request_timeout: Duration,
     pub(crate) resend_interval: Option<Duration>,
     pub(crate) requests_max: usize,
+    pub(crate) window_bytes: usize,
     pub(crate) snapshot_interval: LogSize,
     pub(crate) waits_for_initial_members: bool,
     pub(crate) rejects_state_without_log: bool,
@@ -48,6 +50,7 @@ impl<M> Config<M> {
             request_timeout: Duration::from_secs(4),
             resend_interval: None,
             requests_max: 65_536,
+            window_bytes: 8 << 20,
             snapshot_interval: LogSize { entries: 65_536, bytes: 16 << 20 },
             waits_for_initial_members: false,
             rejects_state_without_log: false,
@@ -72,6 +75,7 @@ impl<M> Config<M> {
             request_timeout: self.request_timeout,
             resend_interval: self.resend_interval,
             requests_max: self.requests_max,
+            window_bytes: self.window_bytes,
             snapshot_interval: self.snapshot_interval,
             waits_for_initial_members: self.waits_for_initial_members,
             rejects_state_without_log: self.rejects_state_without_log,
@@ -83,7 +87,8 @@ impl<M> Config<M> {
 
     /// Sets the request timeout, after which a request is rejected or ends as unknown. Time that
     /// the cluster spends in long steps does not count, up to twice the [step
-    /// limit](transport::Context::step_limit).
+    /// limit](transport::Context::step_limit). A request that was forwarded or proposed may finish
+    /// later, while the [backlog](crate::docs::guide#overload) ahead of it moves.
     #[must_use]
     pub const fn request_timeout(mut self, request_timeout: Duration) -> Self {
         self.request_timeout = request_timeout;
@@ -149,10 +154,24 @@ impl<M> Config<M> {
         self
     }
 
-    /// Sets the maximum number of open requests per node.
+    /// Sets the maximum number of open requests per node. It applies separately to those of the
+    /// node's clients, to those that its peers have forwarded, and to blocked ones.
     #[must_use]
     pub const fn requests_max(mut self, requests_max: usize) -> Self {
         self.requests_max = requests_max;
+        self
+    }
+
+    /// Sets how many bytes of requests and expected replies a follower has in flight. A leader has
+    /// half as much again in its log. Further requests wait, and are rejected under
+    /// [overload](crate::docs::guide#overload). One request of any size always fits.
+    ///
+    /// A link should carry the window in a quarter of the request timeout. Raise it for long, fast
+    /// links: a follower forwards one window in two round trips. Keep it below an eighth of the
+    /// links' send queues.
+    #[must_use]
+    pub const fn window_bytes(mut self, bytes: usize) -> Self {
+        self.window_bytes = bytes;
         self
     }
 

@@ -28,9 +28,10 @@ where
                 Some(note) => format!("Note {note:?}"),
                 None => format!("Forward {} {:?}", attempt_id(forward.attempt), forward.ask),
             },
-            Message::Answer(answer) => {
-                format!("ForwardReply {} {:?}", attempt_id(answer.attempt), answer.outcome)
-            }
+            Message::Answer(answer) => match answer.noticed() {
+                Some(notice) => format!("ForwardNotice {} {notice:?}", attempt_id(answer.attempt)),
+                None => format!("ForwardReply {} {:?}", attempt_id(answer.attempt), answer.outcome),
+            },
         }
     }
 

@@ -21,6 +21,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// | purpose | methods |
 /// |---|---|
 /// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
+/// | overload | `is_follow_up`, `reply_group` |
 /// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot`, `STAGGERS_SNAPSHOTS` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
 /// | time of day | `clock`, `tolerates_clock`, `reads_without_clock` |
@@ -110,6 +111,19 @@ pub trait Machine: Sized {
     /// At its timeout it is rejected, even if an attempt was executed.
     fn is_read(_request: &Self::Request) -> bool {
         false
+    }
+
+    /// Whether the request completes one that was executed, for example by fetching the rest of its
+    /// reply. It never waits for room in the [window](crate::Config::window_bytes).
+    fn is_follow_up(_request: &Self::Request) -> bool {
+        false
+    }
+
+    /// A number that requests with replies of a similar size have in common, such as a hash of the
+    /// key that is read. A follower expects the same reply for requests that agree in this number
+    /// and in their size, and so lets those with short replies pass the others under load.
+    fn reply_group(_request: &Self::Request) -> u64 {
+        0
     }
 
     /// As [`apply`](Self::apply), on a node where no request waits for the reply.

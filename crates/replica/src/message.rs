@@ -3,6 +3,7 @@
 use raft_core::Command;
 use transport::{NodeId, RequestId};
 
+use crate::unhashed::Unhashed;
 use crate::{Machine, Refusal};
 
 /// A Raft message, a forwarded request, or the response to one.
@@ -29,22 +30,58 @@ pub enum Message<C, Q, R> {
 pub type MessageOf<M> =
     Message<<M as Machine>::Command, <M as Machine>::Request, <M as Machine>::Reply>;
 
-/// Requests and responses above this size may be overtaken by heartbeats.
-const BULK_BYTES: usize = 1 << 16;
-
 impl<C, Q: Command, R: Command> Message<C, Q, R> {
-    /// Whether heartbeats and votes should overtake the message: a snapshot chunk, or a long
-    /// request or response. Appends stay in order with heartbeats, and themselves show that the
-    /// leader is alive.
+    /// Whether heartbeats and votes should overtake the message: a snapshot chunk, a request or
+    /// response above 64 KiB, or a smaller one of which its sender has many on this link. Appends
+    /// stay in order with heartbeats, and themselves show that the leader is alive.
+    ///
+    /// Call it before the message is encoded, which keeps only its size.
     #[must_use]
     pub fn is_bulk(&self) -> bool {
         match self {
             Self::Raft(message) => matches!(message, raft_core::Message::InstallSnapshot { .. }),
-            Self::Forward(forward) => forward.ask.weight_bytes() > BULK_BYTES,
-            Self::Answer(answer) => {
-                matches!(&answer.outcome, Resolution::Done(reply) if reply.weight_bytes() > BULK_BYTES)
+            Self::Forward(forward) => !forward.allowance.covers(&forward.ask),
+            Self::Answer(Answer { outcome: Resolution::Done(reply), allowance, .. }) => {
+                !allowance.covers(reply)
             }
+            Self::Answer(_) => false,
         }
+    }
+
+    /// Whether this is the response to a forwarded request, which its sender cannot repeat. A link
+    /// should drop it last.
+    #[must_use]
+    pub const fn is_response(&self) -> bool {
+        matches!(self, Self::Answer(_))
+    }
+}
+
+/// The sizes at which a request or reply is not bulk: see `routes::traffic`. It is the sender's
+/// advice to its own link, and is neither sent nor compared.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Allowance {
+    /// The least size that is bulk.
+    bulk_bytes_min: u32,
+}
+
+impl Allowance {
+    pub(crate) const BYTES_MAX: usize = 1 << 16;
+    pub(crate) const FULL: Self = Self::up_to(Self::BYTES_MAX);
+    pub(crate) const NONE: Self = Self { bulk_bytes_min: 0 };
+
+    pub(crate) const fn up_to(bytes: usize) -> Self {
+        let bytes = if bytes < Self::BYTES_MAX { bytes } else { Self::BYTES_MAX };
+        Self { bulk_bytes_min: bytes as u32 + 1 }
+    }
+
+    fn covers(self, content: &impl Command) -> bool {
+        content.weight_bytes() < self.bulk_bytes_min as usize
+    }
+}
+
+impl Default for Allowance {
+    fn default() -> Self {
+        Self::FULL
     }
 }
 
@@ -86,6 +123,8 @@ impl<M: Machine> Wire<M> for MessageOf<M> {
 pub struct Forward<Q> {
     pub(crate) attempt: Attempt,
     pub(crate) ask: Q,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) allowance: Unhashed<Allowance>,
 }
 
 impl<Q> Forward<Q> {
@@ -97,7 +136,8 @@ impl<Q> Forward<Q> {
     /// ```
     pub const fn note(content: Q) -> Self {
         // No node leads term 0, so a build without support for notes drops the message.
-        Self { attempt: Attempt { term: 0, incarnation: 0, number: 0, ticket: 0 }, ask: content }
+        let attempt = Attempt { term: 0, incarnation: 0, number: 0, ticket: 0 };
+        Self { attempt, ask: content, allowance: Unhashed::new(Allowance::FULL) }
     }
 
     /// The content of a [`note`](Self::note), or `None` for an ordinary request.
@@ -112,6 +152,48 @@ impl<Q> Forward<Q> {
 pub struct Answer<R> {
     pub(crate) attempt: Attempt,
     pub(crate) outcome: Resolution<R>,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) allowance: Unhashed<Allowance>,
+}
+
+/// What a leader reports about a forwarded request before its response: see `routes::backlog`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Notice {
+    /// The request waits for a change of the state.
+    Blocked,
+    /// The request is in a backlog that has just moved.
+    Progress,
+}
+
+impl<R> Answer<R> {
+    pub(crate) const fn new(attempt: Attempt, outcome: Resolution<R>) -> Self {
+        Self { attempt, outcome, allowance: Unhashed::new(Allowance::FULL) }
+    }
+
+    /// Encodes a notice. No attempt has the number 0, so releases up to 0.1.6 ignore it, as they
+    /// ignore any failure of an earlier attempt.
+    pub(crate) const fn notice(attempt: Attempt, notice: Notice) -> Self {
+        let outcome = match notice {
+            Notice::Blocked => Resolution::NotTaken,
+            Notice::Progress => Resolution::Unknown,
+        };
+        Self::new(Attempt { number: 0, ..attempt }, outcome)
+    }
+
+    /// The [notice](Self::notice) that this is, or `None` for a response.
+    pub(crate) const fn noticed(&self) -> Option<Notice> {
+        match (self.attempt.number, &self.outcome) {
+            (0, Resolution::NotTaken) => Some(Notice::Blocked),
+            (0, Resolution::Unknown) => Some(Notice::Progress),
+            _ => None,
+        }
+    }
+
+    /// Whether this only reports the state of a request, for the simulator's invariants.
+    #[doc(hidden)]
+    pub const fn is_notice(&self) -> bool {
+        self.noticed().is_some()
+    }
 }
 
 /// The ID of one attempt, which the response repeats.

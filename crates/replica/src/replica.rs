@@ -13,7 +13,7 @@
 //!
 //! | subject | module, and its field if that has another name |
 //! |---|---|
-//! | requests | `open`, `reads`, `routes` (also `sweep`); `requests` and `shutdown` own nothing |
+//! | requests | `open` (with `blocked` and `ticket_map`), `reads`, `routes` (also `sweep`); `requests` and `shutdown` own nothing |
 //! | applying the log | `apply` (`applier`), `throttle` (`lag_max`), `effects` |
 //! | snapshots and durability | `snapshots`, `storage`, `log_guard`, `divergence` (`marker`); `recovery` and `rewrite` own nothing |
 //! | time | `clock`, `pause` (`pauses`), `alarms`, `wall_clock` (`wall_clocks`); `timer` owns nothing |
@@ -29,6 +29,7 @@
 
 mod alarms;
 mod apply;
+mod blocked;
 mod clock;
 mod divergence;
 mod effects;
@@ -49,6 +50,7 @@ mod shutdown;
 mod snapshots;
 mod storage;
 mod throttle;
+mod ticket_map;
 mod timer;
 mod wall_clock;
 
@@ -79,7 +81,7 @@ use log_guard::LogGuard;
 use members::AddressEntries;
 pub use members::{Follower, Progress};
 use open::OpenRequests;
-pub(crate) use open::{Open, Stage};
+pub(crate) use open::{Open, Pool, Stage};
 use pause::Pauses;
 use planner::Planner;
 pub use planner::greatest_id;
@@ -215,6 +217,12 @@ impl<M: Machine, W> Replica<M, W> {
         self.open.len()
     }
 
+    /// The number of open requests that wait for room in the [window](crate::Config::window_bytes).
+    #[must_use]
+    pub const fn queued_len(&self) -> usize {
+        self.routes.admission.waiting()
+    }
+
     /// The total time that this node, its leader or the leader's quorum has spent in long steps. A
     /// timeout that is extended by the increase of this value, up to twice [`Context::step_limit`],
     /// tolerates a busy cluster but expires on time if the leader is dead.
@@ -289,6 +297,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if let Some(storage) = &mut self.storage {
             storage.begin_step();
         }
+        if W::IS_ROUTED && self.has_backlog() {
+            self.routes.admission.note_apply_delay(cx.now().since(*self.stepped_at));
+        }
         *self.stepped_at = cx.now();
         self.pause_clock(cx);
         self.watch_check(cx);
@@ -337,7 +348,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.sweep.due().is_some_and(|due| due <= cx.now()) {
             self.sweep_requests(cx);
         }
-        self.replan_blocked(cx);
+        if self.open.blocked.has_replans() {
+            self.replan_blocked(cx);
+        }
+        if W::IS_ROUTED && self.has_turn() {
+            self.start_waiting(cx);
+        }
 
         if self.has_pending_version() {
             self.advance_version_agreement(cx);
@@ -369,12 +385,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// When the replica needs its next step, apart from Raft's timers.
     #[inline]
     fn next_wake(&self, now: Time) -> Option<Time> {
-        // A database installs a snapshot late in the step, after blocked requests were replanned.
-        let has_storage_work = self
-            .storage
-            .as_ref()
-            .is_some_and(|storage| storage.may_have_tasks() || self.open.has_state_changed());
-        if self.open.replans_due() > 0 || self.has_backlog() || has_storage_work {
+        let has_storage_work = self.storage.as_deref().is_some_and(Storage::may_have_tasks);
+        let has_requests = self.open.blocked.has_replans() || W::IS_ROUTED && self.has_turn();
+        if has_requests || self.has_backlog() || has_storage_work {
             return Some(Time::ZERO);
         }
 

@@ -1,13 +1,13 @@
-//! Request forwarding: from a follower to the leader, and back. Also the delivery of each result,
-//! and the *sweep*, which checks all open requests for timeouts and retries.
+//! Request forwarding: from a follower to the leader, and back. Also the delivery of each result.
 //!
-//! A *parked* request is neither forwarded nor planned. The next sweep routes it again.
+//! A *parked* request is neither forwarded nor planned. The next `sweep` routes it again.
 //!
 //! | a request is | when | then |
 //! |---|---|---|
 //! | planned here | Raft or the machine responds | done, unknown, or parked again if it was not executed |
 //! | a read queued for the next round | the leader changes | parked again, unless followers serve reads |
 //! | forwarded | the leader responds | done, unknown, or parked again if it was not executed |
+//! | forwarded | the leader is overloaded | rejected |
 //! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | a forwarded read | the leader changes | parked again |
 //! | a forwarded read | its resend interval passes | forwarded again; the reply to any copy counts |
@@ -18,36 +18,51 @@
 //! The timeout is suspended while this node, its leader or the leader's quorum is in a long step,
 //! for up to twice the step limit: followers apply a command after their leader.
 //!
+//! Under load, `admission` decides when a request starts, `backlog` how long it may then take, and
+//! `traffic` which messages yield to heartbeats.
+//!
 //! A write goes to one leader at a time, and to the next only if it was certainly not executed. A
 //! read may be repeated, and with follower reads it is served here. `copies` handles duplicated
 //! messages. A [`Replica`] without forwarding reports a failure instead of retrying.
 //!
 //! # State
 //!
-//! Owns [`Routes`]. It also forwards, parks and removes requests in `open`, runs the `sweep`,
+//! Owns [`Routes`]. It also forwards, parks and removes requests in `open`, schedules the `sweep`,
 //! empties the queue of `reads`, and tells the `agreement` when its request has failed.
 
+mod admission;
+mod backlog;
 mod copies;
+mod sweep;
 mod timers;
+mod traffic;
+mod window;
 
 use core::fmt;
 use core::time::Duration;
 
 use raft_core::{Refusal as Raft, Term};
-use transport::{Context, Input, Limits, NodeId, Time, Token, Warning};
+use transport::{Context, Input, Limits, NodeId, Token, Warning};
 
 use crate::message::{MessageOf, Origin, Resolution, Wire};
-use crate::replica::{Open, ReplicaProcess, Stage};
+use crate::replica::{Open, Pool, ReplicaProcess, Stage};
 use crate::unhashed::Unhashed;
 use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Request};
+use admission::Admission;
+pub(crate) use admission::{Pass, Path};
+use backlog::Backlog;
 use copies::{Received, Sent};
-use timers::Stall;
 pub(crate) use timers::{Deadline, Resend, Sweep};
+pub(crate) use traffic::ReplyGroup;
+use traffic::{ReplyRates, ReplySizes, request_allowance};
 
 /// The pause before a rejected request is sent again.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
-/// How long to wait for a former leader's response.
-const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+/// A follower computes a longer reply to a read itself, because no heartbeat can overtake a message
+/// in transmission.
+const READ_REPLY_BYTES_MAX: usize = 2 << 20;
+/// An upper bound on what the numbers of an attempt add to the size of a message, in any encoding.
+const ATTEMPT_BYTES_MAX: usize = 256;
 
 /// The settings and sequence numbers for forwarding. `W` is the message type.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -64,6 +79,10 @@ pub(crate) struct Routes<W> {
     received: Received,
     /// The limits of a link, if the environment encodes messages.
     link_limits: Unhashed<Option<Limits<W>>>,
+    pub(crate) admission: Admission,
+    backlog: Backlog,
+    reply_sizes: ReplySizes,
+    reply_rates: Unhashed<ReplyRates>,
 }
 
 /// The [`Config`](crate::Config) settings of the same names.
@@ -82,7 +101,7 @@ enum Served {
 }
 
 impl<W> Routes<W> {
-    pub(crate) fn new(timeouts: Timeouts, reads_locally: bool) -> Self {
+    pub(crate) fn new(timeouts: Timeouts, reads_locally: bool, window_bytes: usize) -> Self {
         Self {
             timeouts,
             client_timeouts: timeouts,
@@ -90,6 +109,10 @@ impl<W> Routes<W> {
             sent: Sent::default(),
             received: Received::default(),
             link_limits: Unhashed::new(None),
+            admission: Admission::new(window_bytes),
+            backlog: Backlog::new(timeouts.request_timeout),
+            reply_sizes: ReplySizes::default(),
+            reply_rates: Unhashed::default(),
         }
     }
 
@@ -105,6 +128,22 @@ impl<W> Routes<W> {
 
     pub(crate) fn set_link_limits(&mut self, limits: Limits<W>) {
         *self.link_limits = Some(limits);
+    }
+
+    /// Returns a message with its size, which is 0 if the environment does not measure messages.
+    #[inline]
+    fn measure<M: Machine>(&self, message: MessageOf<M>) -> Option<(MessageOf<M>, usize)>
+    where
+        W: Wire<M>,
+    {
+        let message = W::send(message)?;
+        let bytes = self.link_limits.as_ref().and_then(|limits| limits.measure(&message));
+        Some((message.receive(), bytes.unwrap_or(0)))
+    }
+
+    /// The largest message that a link carries.
+    fn message_bytes_max(&self) -> usize {
+        self.link_limits.as_ref().map_or(usize::MAX, Limits::bytes_max)
     }
 
     /// The timeouts for a new request.
@@ -139,7 +178,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 }
             }
             Message::Forward(forward) => self.on_forward(from, forward, cx),
-            Message::Answer(response) => self.on_response(response, cx),
+            Message::Answer(_) => {
+                if let Some((Message::Answer(response), bytes)) = self.routes.measure::<M>(message)
+                {
+                    self.on_response(response, bytes, cx);
+                }
+            }
         }
     }
 
@@ -147,7 +191,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn on_forward<P: ReplicaProcess<M>>(
         &mut self,
         from: NodeId,
-        Forward { attempt, ask }: Forward<M::Request>,
+        Forward { attempt, ask, .. }: Forward<M::Request>,
         cx: &mut Context<'_, P>,
     ) {
         // A copy gets no response: the first one may be executed, so `NotTaken` could be untrue.
@@ -159,25 +203,30 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
 
         let leads_that_term = self.leads() && self.raft.term().0 == attempt.term;
-        if leads_that_term && !self.open.is_full() {
+        if leads_that_term && !self.open.is_full(Pool::Peers) {
             return self.admit(Origin::Peer(from, attempt), ask, cx);
         }
-        let outcome = Resolution::NotTaken;
-        self.send(from, Message::Answer(Answer { attempt, outcome }), Token::NONE, cx);
+        let response = Answer::new(attempt, Resolution::NotTaken);
+        self.send(from, Message::Answer(response), Token::NONE, cx);
     }
 
-    /// Handles the leader's response to a request that this node has forwarded.
+    /// Handles the leader's response, of `bytes`, to a request that this node has forwarded.
     fn on_response<P: ReplicaProcess<M>>(
         &mut self,
-        Answer { attempt, outcome }: Answer<M::Reply>,
+        response: Answer<M::Reply>,
+        bytes: usize,
         cx: &mut Context<'_, P>,
     ) {
         // Before a restart, the same ticket belonged to another request.
-        if !self.routes.sent.is_of_this_incarnation(&attempt) {
+        if !self.routes.sent.is_of_this_incarnation(&response.attempt) {
             return;
         }
+        if let Some(notice) = response.noticed() {
+            return self.on_notice(response.attempt, notice, cx);
+        }
+        let Answer { attempt, outcome, .. } = response;
         let ticket = attempt.ticket;
-        let Some(open) = self.open.get(ticket) else {
+        let Some(open) = self.open.get_mut(ticket) else {
             return;
         };
 
@@ -191,11 +240,25 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         }
 
-        if matches!(outcome, Resolution::ReadLocally) {
-            return self.join_read_round(ticket, cx);
-        }
         // No fsync is needed: the leader responds only with results that are durable on a quorum.
-        self.finish(ticket, outcome, Token::NONE, cx);
+        match outcome {
+            Resolution::Done(_) => {
+                self.routes.reply_sizes.record(open.reply_group, bytes);
+                self.complete(ticket, outcome, Token::NONE, cx);
+            }
+            Resolution::ReadLocally => {
+                if let Some(deadline) = &mut open.deadline {
+                    deadline.grant_grace(cx.now());
+                }
+                self.note_response(ticket, cx);
+                self.join_read_round(ticket, cx);
+            }
+            Resolution::Refused(Refusal::Raft(Raft::Overloaded), _) => {
+                self.note_response(ticket, cx);
+                self.reject_as_overloaded(ticket, Token::NONE, cx);
+            }
+            _ => self.finish(ticket, outcome, Token::NONE, cx),
+        }
     }
 
     /// Plans a parked request locally, or forwards it if a leader is known.
@@ -212,20 +275,50 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return self.join_read_round(ticket, cx);
         }
 
-        let attempt = self.routes.sent.attempt(leader, self.raft.term(), ticket);
-        let forward = Message::Forward(Forward { attempt, ask: open.ask.clone() });
-        let stalled = self.stalled(cx);
-        if let Err(refusal) = self.send_checked(leader, forward, Token::NONE, cx) {
-            let resolution = Resolution::Refused(Refusal::Raft(refusal), Some(leader));
-            return self.finish(ticket, resolution, Token::NONE, cx);
+        // The size without an attempt is the same for equal requests, and uses up no number.
+        let blank = Message::Forward(Forward::note(open.ask.clone()));
+        if let Some((Message::Forward(forward), bytes)) = self.routes.measure::<M>(blank) {
+            self.forward(ticket, leader, forward.ask, bytes, cx);
+        }
+    }
+
+    /// Sends a parked request of `bytes` to the leader, unless it must wait for room.
+    #[inline]
+    fn forward<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        leader: NodeId,
+        ask: M::Request,
+        bytes: usize,
+        cx: &mut Context<'_, P>,
+    ) {
+        let group = ReplyGroup::new(M::is_read(&ask), bytes, M::reply_group(&ask));
+        let load_bytes = bytes.saturating_add(self.routes.reply_sizes.expected_bytes(group));
+        if !self.routes.admission.admits(Path::Forward, load_bytes)
+            && bytes <= self.routes.message_bytes_max()
+            && self.defer(ticket, Path::Forward, load_bytes, cx)
+        {
+            return;
         }
 
-        if let Some(open) = self.open.get_mut(ticket) {
-            open.mark_forwarded(attempt);
-            if let Some(resend) = &mut open.resend {
-                resend.restart(cx.now(), stalled);
-                self.sweep.schedule_by(resend.due(stalled));
-            }
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        let attempt = self.routes.sent.attempt(leader, self.raft.term(), ticket);
+        self.routes.admission.start_forwarded(&mut open.pass, load_bytes, cx.now());
+        open.reply_group = group;
+        open.mark_forwarded(attempt);
+        let allowance =
+            Unhashed::new(request_allowance(self.routes.admission.forwarded(&open.pass)));
+        if open.resend.is_some() {
+            self.restart_resend(ticket, cx);
+        }
+
+        let forward = Message::Forward(Forward { attempt, ask, allowance });
+        let bound = bytes.saturating_add(ATTEMPT_BYTES_MAX);
+        if let Err(refusal) = self.send_checked(leader, forward, bound, Token::NONE, cx) {
+            let resolution = Resolution::Refused(Refusal::Raft(refusal), Some(leader));
+            self.finish(ticket, resolution, Token::NONE, cx);
         }
     }
 
@@ -237,16 +330,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         }
         for ticket in self.reads.take_queued() {
-            self.open.park(ticket);
+            self.park(ticket);
         }
     }
 
     /// Sends a message with an application request or reply, unless the link would drop it or the
-    /// peer could not decode it.
+    /// peer could not decode it. It has at most `bound` bytes.
     fn send_checked<P: ReplicaProcess<M>>(
         &self,
         to: NodeId,
         message: MessageOf<M>,
+        bound: usize,
         after: Token,
         cx: &mut Context<'_, P>,
     ) -> Result<(), Raft> {
@@ -260,7 +354,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         limits.verify(&message).map_err(Raft::Undecodable)?;
         let bytes_max = limits.bytes_max();
-        if let Some(bytes) = limits.measure(&message)
+        if bound > bytes_max
+            && let Some(bytes) = limits.measure(&message)
             && bytes > bytes_max
         {
             return Err(Raft::TooLarge { bytes, bytes_max });
@@ -273,7 +368,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Responds to a forwarded request. If the reply cannot be sent, reports that to the peer
     /// instead.
     fn respond<P: ReplicaProcess<M>>(
-        &self,
+        &mut self,
         to: NodeId,
         response: Answer<M::Reply>,
         served: Served,
@@ -281,12 +376,23 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let attempt = response.attempt;
-        let Err(refusal) = self.send_checked(to, Message::Answer(response), after, cx) else {
+        let was_read = served == Served::Read;
+        let measured = self.routes.measure::<M>(Message::Answer(response));
+        let Some((Message::Answer(mut response), bytes)) = measured else {
+            return;
+        };
+
+        let sent = if was_read && bytes > READ_REPLY_BYTES_MAX {
+            Err(Raft::TooLarge { bytes, bytes_max: READ_REPLY_BYTES_MAX })
+        } else {
+            *response.allowance = self.routes.reply_rates.allowance(to, bytes, cx.now());
+            self.send_checked(to, Message::Answer(response), bytes, after, cx)
+        };
+        let Err(refusal) = sent else {
             return;
         };
 
         // The peer can repeat a read on its own state. Any other reply is lost.
-        let was_read = served == Served::Read;
         if !was_read {
             let cause: &dyn fmt::Display = match &refusal {
                 Raft::Undecodable(cause) => cause,
@@ -299,10 +405,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             cx.warn(Warning::new("reply-not-sent", text));
         }
         let outcome = if was_read { Resolution::ReadLocally } else { Resolution::ReplyLost };
-        self.send(to, Message::Answer(Answer { attempt, outcome }), after, cx);
+        self.send(to, Message::Answer(Answer::new(attempt, outcome)), after, cx);
     }
 
     /// Completes a request with this result, or parks it for a retry.
+    #[inline]
     pub(crate) fn finish<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
@@ -310,7 +417,36 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        let Some(open) = self.open.get(ticket) else {
+        if !P::Message::IS_ROUTED || matches!(resolution, Resolution::Done(_)) {
+            return self.complete(ticket, resolution, after, cx);
+        }
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        if !resolution.may_repeat(M::is_read(&open.ask)) {
+            return self.complete(ticket, resolution, after, cx);
+        }
+
+        // Only the node that has the client retries. A peer's request is returned to that peer.
+        if matches!(open.origin, Origin::Peer(..)) {
+            let is_rejected = matches!(resolution, Resolution::Refused(..));
+            let resolution = if is_rejected { Resolution::NotTaken } else { resolution };
+            return self.complete(ticket, resolution, after, cx);
+        }
+        open.has_unsettled_attempt |= matches!(resolution, Resolution::Unknown);
+        self.park(ticket);
+        self.sweep.schedule_by(cx.now() + RETRY_DELAY);
+    }
+
+    /// Ends a request, and delivers its result.
+    fn complete<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        resolution: Resolution<M::Reply>,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        let Some(mut open) = self.open.remove(ticket) else {
             return;
         };
         let served = match open.stage() {
@@ -318,17 +454,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Stage::Write => Served::Write,
             _ => Served::Otherwise,
         };
-
-        // Only the node that has the client retries. A peer's request is returned to that peer.
-        let may_repeat = P::Message::IS_ROUTED && resolution.may_repeat(M::is_read(&open.ask));
-        if may_repeat && !matches!(open.origin, Origin::Peer(..)) {
-            self.open.park(ticket);
-            return self.sweep.schedule_by(cx.now() + RETRY_DELAY);
+        if P::Message::IS_ROUTED
+            && let Some(path) = self.routes.admission.release(&mut open.pass, ticket, open.origin)
+            && matches!(resolution, Resolution::Done(_))
+        {
+            self.note_result(&open.pass, path, cx);
         }
 
-        let Some(Open { origin, ask, .. }) = self.open.remove(ticket) else {
-            return;
-        };
+        let Open { origin, ask, .. } = open;
         let event = match (origin, resolution) {
             (Origin::Peer(node, attempt), resolution) => {
                 // Only a write can start a lease. For other replies, the machine's timestamp may be
@@ -340,10 +473,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     Resolution::Done(reply) => {
                         Resolution::Done(self.machine().pass_on(&ask, reply))
                     }
-                    Resolution::Refused(..) if may_repeat => Resolution::NotTaken,
                     resolution => resolution,
                 };
-                return self.respond(node, Answer { attempt, outcome }, served, after, cx);
+                return self.respond(node, Answer::new(attempt, outcome), served, after, cx);
             }
             (Origin::Own, Resolution::Done(_)) => return,
             (Origin::Own, _) => return self.agreement.retry(),
@@ -359,91 +491,5 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
         };
         cx.emit_after(event.into(), after);
-    }
-
-    /// Checks every open request: after a leader change, at a timeout, and soon after one was
-    /// rejected or held.
-    pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        self.sweep.begin();
-        let term = self.raft.term();
-        let extension_max = cx.step_limit().saturating_mul(2);
-        let stall = Stall { total: self.stalled(cx), extension_max };
-
-        for ticket in self.open.tickets() {
-            self.sweep_request(ticket, term, stall, cx);
-        }
-
-        // A sweep visits every request, so timers that expire close together share one.
-        let timers =
-            self.open.iter().flat_map(|open| [timeout_due(open, stall), resend_due(open, stall)]);
-        if let Some(next) = timers.flatten().min() {
-            self.sweep.schedule_by(next.max(cx.now() + RETRY_DELAY));
-        }
-    }
-
-    /// Checks one request, in a sweep that began in `term`.
-    fn sweep_request<P: ReplicaProcess<M>>(
-        &mut self,
-        ticket: u64,
-        term: Term,
-        stall: Stall,
-        cx: &mut Context<'_, P>,
-    ) {
-        let now = cx.now();
-        let leads = self.leads();
-        let leader = self.raft.leader();
-        let Some(open) = self.open.get_mut(ticket) else {
-            return;
-        };
-        let is_read = M::is_read(&open.ask);
-        let is_late = timeout_due(open, stall).is_some_and(|due| due <= now);
-
-        // A request that is safe to repeat does not wait for a response that may never come.
-        let is_at_former_leader =
-            matches!(open.stage(), Stage::Forwarded(attempt) if attempt.term < term.0);
-        let is_resend_due = resend_due(open, stall).is_some_and(|due| due <= now);
-        if is_resend_due || is_read && is_at_former_leader {
-            open.abandon_attempt();
-        }
-
-        let resolution = match open.stage() {
-            // The write may be in a log and still commit, so a rejection could be untrue.
-            Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
-                Resolution::Unknown
-            }
-            _ if is_late => {
-                let cause = self.raft.why_leaderless();
-                Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
-            }
-            // The peer resends its request to the new leader itself. If this node also forwarded
-            // it, every leader change would double the number of copies.
-            Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
-                Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
-            }
-            Stage::Parked => return self.route(ticket, cx),
-            // Only the leader sees state changes immediately.
-            Stage::Wait if !leads => Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None),
-            // The former leader may still report the outcome of this write, but is probably down.
-            Stage::Forwarded(..) if is_at_former_leader => {
-                let shortened = |due: Time| Deadline::Fixed(due.min(now + FORMER_LEADER_TIMEOUT));
-                open.deadline = timeout_due(open, stall).map(shortened);
-                return;
-            }
-            _ => return,
-        };
-        self.finish(ticket, resolution, Token::NONE, cx);
-    }
-}
-
-/// When a request times out.
-fn timeout_due<Q, R>(open: &Open<Q, R>, stall: Stall) -> Option<Time> {
-    open.deadline.map(|deadline| deadline.due(stall))
-}
-
-/// When a forwarded request is sent again.
-fn resend_due<Q, R>(open: &Open<Q, R>, stall: Stall) -> Option<Time> {
-    match (open.stage(), open.resend) {
-        (Stage::Forwarded(..), Some(resend)) => Some(resend.due(stall.total)),
-        _ => None,
     }
 }

@@ -4,26 +4,32 @@
 //! its requests in the order of their arrival. Without forwarding, the ticket is the client's
 //! request ID.
 //!
+//! `requests_max` limits each [`Pool`] of requests by itself. So waiters cannot lock out the request
+//! that releases them, nor a leader's clients those of its followers.
+//!
 //! # State
 //!
 //! Owns [`OpenRequests`], and changes nothing else. Stages change only through the methods here.
-//! Until the node stops, the count of submitted requests and the set of blocked ones match the
+//! Until the node stops, the counts and the set of blocked requests match the
 //! stages, provided that callers respect the stage that each method requires. That is not checked.
 
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::mem;
 
+use super::blocked::Blocked;
+use super::ticket_map::TicketMap;
 use crate::message::{Attempt, Origin};
-use crate::routes::{Deadline, Resend};
+use crate::routes::{Deadline, Pass, ReplyGroup, Resend};
 
 /// The requests that have not completed. `Q` is the machine's request, and `R` its reply.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct OpenRequests<Q, R> {
-    by_ticket: BTreeMap<u64, Open<Q, R>>,
+    by_ticket: TicketMap<Open<Q, R>>,
     /// The number of requests in the stages `Read`, `Write` and `Settle`.
     submitted: usize,
-    blocked: Blocked,
+    /// The number of requests in each [`Pool`].
+    pools: [usize; 3],
+    pub(super) blocked: Blocked,
     /// The number of tickets issued so far. They count from 1, and are never reused.
     tickets_issued: u64,
     /// [`Config::requests_max`](crate::Config::requests_max). The callers enforce it.
@@ -42,7 +48,24 @@ pub(crate) struct Open<Q, R> {
     pub(crate) deadline: Option<Deadline>,
     /// The retransmission timer, if the request is resent until a response arrives.
     pub(crate) resend: Option<Resend>,
+    pub(crate) pass: Pass,
+    /// Set when the request is forwarded.
+    pub(crate) reply_group: ReplyGroup,
+    /// Whether it was repeated after an attempt that may have been executed.
+    pub(crate) has_unsettled_attempt: bool,
+    pool: Pool,
     stage: Stage<R>,
+}
+
+/// The requests that share a limit.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) enum Pool {
+    /// Those of this node and its clients.
+    Local,
+    /// Those that peers have forwarded.
+    Peers,
+    /// Those that have blocked, here or at the leader. They stay in this pool until they end.
+    Waiters,
 }
 
 /// The stage of an open request, which says what it waits for.
@@ -51,6 +74,8 @@ pub(crate) enum Stage<R> {
     /// To be planned or forwarded. Each sweep tries that again. This includes the requests that
     /// `requests` calls *held* and *probing*: the stage does not record the reason for the wait.
     Parked,
+    /// Room in a window: see `routes::admission`.
+    Queued,
     /// The leader's response to this attempt.
     Forwarded(Attempt),
     /// Raft's confirmation that the state is up to date.
@@ -63,29 +88,31 @@ pub(crate) enum Stage<R> {
     Wait,
 }
 
-/// The blocked requests. Each change of the state begins a *pass*, which plans all of them again,
-/// over several steps if necessary.
-#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-struct Blocked {
-    /// Exactly the requests in the stage `Wait`.
-    tickets: BTreeSet<u64>,
-    /// Whether the state has changed since the last pass began.
-    has_state_changed: bool,
-    /// The number of requests that the pass has yet to plan.
-    replans_due: usize,
-    /// The pass continues with the first ticket from this one on, and wraps around.
-    cursor: u64,
-}
-
 impl<Q, R> Open<Q, R> {
     /// Creates a parked request.
-    pub(super) const fn new(
+    pub(super) fn new(
         origin: Origin,
         ask: Q,
         deadline: Option<Deadline>,
         resend: Option<Resend>,
     ) -> Self {
-        Self { origin, ask, deadline, resend, stage: Stage::Parked }
+        Self {
+            origin,
+            ask,
+            deadline,
+            resend,
+            pass: Pass::default(),
+            reply_group: ReplyGroup::default(),
+            has_unsettled_attempt: false,
+            pool: if matches!(origin, Origin::Peer(..)) { Pool::Peers } else { Pool::Local },
+            stage: Stage::Parked,
+        }
+    }
+
+    /// Records that this request waits for room. It must be parked.
+    pub(crate) fn mark_queued(&mut self) {
+        debug_assert!(matches!(self.stage, Stage::Parked), "only a parked request is queued");
+        self.stage = Stage::Queued;
     }
 
     /// Records that this request was sent to the leader. It must be parked, because no count is
@@ -98,6 +125,7 @@ impl<Q, R> Open<Q, R> {
     pub(crate) fn abandon_attempt(&mut self) {
         if matches!(self.stage, Stage::Forwarded(_)) {
             self.stage = Stage::Parked;
+            self.has_unsettled_attempt = true;
         }
     }
 
@@ -116,13 +144,24 @@ impl<Q, R> Open<Q, R> {
     pub(crate) const fn stage(&self) -> &Stage<R> {
         &self.stage
     }
+
+    /// Whether the request has ever blocked.
+    pub(crate) const fn is_waiter(&self) -> bool {
+        matches!(self.pool, Pool::Waiters)
+    }
+
+    fn join_waiters(&mut self, pools: &mut [usize; 3]) {
+        pools[mem::replace(&mut self.pool, Pool::Waiters) as usize] -= 1;
+        pools[Pool::Waiters as usize] += 1;
+    }
 }
 
 impl<Q, R> OpenRequests<Q, R> {
     pub(super) fn new(requests_max: usize) -> Self {
         Self {
-            by_ticket: BTreeMap::new(),
+            by_ticket: TicketMap::new(),
             submitted: 0,
+            pools: [0; 3],
             blocked: Blocked::default(),
             tickets_issued: 0,
             requests_max,
@@ -136,150 +175,127 @@ impl<Q, R> OpenRequests<Q, R> {
 
     /// Adds a new request, under a ticket that is not in use.
     pub(super) fn insert(&mut self, ticket: u64, open: Open<Q, R>) {
+        self.pools[open.pool as usize] += 1;
         self.by_ticket.insert(ticket, open);
     }
 
-    /// Moves a parked or forwarded request to the stage `Read`, `Write` or `Settle`. Returns
-    /// whether the request is open.
-    pub(super) fn mark_submitted(&mut self, ticket: u64, stage: Stage<R>) -> bool {
+    /// Moves a parked or forwarded request to the stage `Read`, `Write` or `Settle`. Returns it, if
+    /// it is open.
+    pub(super) fn mark_submitted(
+        &mut self,
+        ticket: u64,
+        stage: Stage<R>,
+    ) -> Option<&mut Open<Q, R>> {
         debug_assert!(
             matches!(stage, Stage::Read | Stage::Write | Stage::Settle(_)),
             "only these stages count as submitted"
         );
-        let Some(open) = self.by_ticket.get_mut(&ticket) else {
-            return false;
-        };
+        let open = self.by_ticket.get_mut(ticket)?;
         open.stage = stage;
         self.submitted += 1;
-        true
+        if open.is_waiter() {
+            self.blocked.note_submitted();
+        }
+        Some(open)
     }
 
     /// Blocks a request until the state changes.
-    pub(super) fn block(&mut self, ticket: u64) {
-        if let Some(open) = self.by_ticket.get_mut(&ticket) {
+    pub(crate) fn block(&mut self, ticket: u64) {
+        if let Some(open) = self.by_ticket.get_mut(ticket) {
             let former = mem::replace(&mut open.stage, Stage::Wait);
-            self.leave_stage(ticket, &former);
-            self.blocked.tickets.insert(ticket);
+            let was_waiter = open.is_waiter();
+            open.join_waiters(&mut self.pools);
+            self.leave_stage(ticket, &former, was_waiter);
+            self.blocked.insert(ticket);
         }
+    }
+
+    /// Counts a forwarded request as a waiter. Returns it, unless there are too many.
+    pub(crate) fn mark_blocked_at_leader(&mut self, ticket: u64) -> Option<&mut Open<Q, R>> {
+        let may_block = self.may_block(ticket);
+        let open = self.by_ticket.get_mut(ticket).filter(|_| may_block)?;
+        open.join_waiters(&mut self.pools);
+        Some(open)
     }
 
     /// Moves a request back to the parked stage, from any other.
     pub(crate) fn park(&mut self, ticket: u64) {
-        if let Some(open) = self.by_ticket.get_mut(&ticket) {
+        if let Some(open) = self.by_ticket.get_mut(ticket) {
             let former = mem::replace(&mut open.stage, Stage::Parked);
-            self.leave_stage(ticket, &former);
+            let is_waiter = open.is_waiter();
+            self.leave_stage(ticket, &former, is_waiter);
         }
     }
 
     pub(crate) fn remove(&mut self, ticket: u64) -> Option<Open<Q, R>> {
-        let open = self.by_ticket.remove(&ticket)?;
-        self.leave_stage(ticket, &open.stage);
+        let open = self.by_ticket.remove(ticket)?;
+        self.pools[open.pool as usize] -= 1;
+        self.leave_stage(ticket, &open.stage, open.is_waiter());
         Some(open)
     }
 
     /// Removes all requests when the node stops. The counts are not used after that.
     pub(super) fn take_all(&mut self) -> impl Iterator<Item = Open<Q, R>> + use<Q, R> {
-        mem::take(&mut self.by_ticket).into_values()
+        mem::replace(&mut self.by_ticket, TicketMap::new()).into_values()
     }
 
     pub(crate) fn get_mut(&mut self, ticket: u64) -> Option<&mut Open<Q, R>> {
-        self.by_ticket.get_mut(&ticket)
+        self.by_ticket.get_mut(ticket)
     }
 
     /// Records that a command or a snapshot has changed the machine's state.
     pub(super) const fn note_state_change(&mut self) {
-        self.blocked.has_state_changed = true;
-    }
-
-    /// Begins a pass over the blocked requests, if the state has changed.
-    pub(super) fn begin_pass_if_changed(&mut self) {
-        if mem::take(&mut self.blocked.has_state_changed) {
-            self.blocked.replans_due = self.blocked.tickets.len();
-        }
-    }
-
-    /// Parks the next request of the pass, and returns its ticket. A replan must be due.
-    pub(super) fn unblock_next(&mut self) -> Option<u64> {
-        let Blocked { tickets, replans_due, cursor, .. } = &mut self.blocked;
-        let Some(&ticket) = tickets.range(*cursor..).next().or(tickets.first()) else {
-            // The remaining requests have completed since the pass began.
-            self.end_pass();
-            return None;
-        };
-
-        // No overflow: a client's ID becomes a ticket only if it is below the reserved `ALARM`.
-        *cursor = ticket + 1;
-        *replans_due -= 1;
-        if *replans_due == 0 {
-            self.end_pass();
-        }
-        self.park(ticket);
-        Some(ticket)
-    }
-
-    /// Ends the pass. The next one begins with the lowest ticket.
-    pub(super) const fn end_pass(&mut self) {
-        self.blocked.replans_due = 0;
-        self.blocked.cursor = 0;
+        self.blocked.note_state_change();
     }
 
     pub(crate) fn get(&self, ticket: u64) -> Option<&Open<Q, R>> {
-        self.by_ticket.get(&ticket)
+        self.by_ticket.get(ticket)
     }
 
     pub(super) fn contains(&self, ticket: u64) -> bool {
-        self.by_ticket.contains_key(&ticket)
+        self.by_ticket.get(ticket).is_some()
     }
 
     /// A copy of the tickets, in ascending order.
     pub(crate) fn tickets(&self) -> Vec<u64> {
-        self.by_ticket.keys().copied().collect()
+        self.by_ticket.iter().map(|(ticket, _)| ticket).collect()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Open<Q, R>> {
-        self.by_ticket.values()
+        self.by_ticket.iter().map(|(_, open)| open)
     }
 
     pub(super) fn len(&self) -> usize {
         self.by_ticket.len()
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.by_ticket.len() >= self.requests_max
+    pub(crate) const fn is_full(&self, pool: Pool) -> bool {
+        self.pools[pool as usize] >= self.requests_max
     }
 
-    /// Whether another request may be blocked, by its plan or by its command.
-    ///
-    /// The table can exceed `requests_max`. A replica without forwarding checks `is_full`
-    /// only while it holds requests, and a node's own requests are admitted without that check.
-    pub(super) fn may_block(&self) -> bool {
-        self.blocked.tickets.len() < self.requests_max
+    /// Whether a request may be blocked, by its plan or by its command.
+    pub(super) fn may_block(&self, ticket: u64) -> bool {
+        !self.is_full(Pool::Waiters) || self.get(ticket).is_some_and(Open::is_waiter)
     }
 
     /// Whether a request may need the reply to a command, or need to know that it changed the
     /// state.
     pub(super) fn needs_replies(&self) -> bool {
-        self.submitted > 0 || !self.blocked.tickets.is_empty()
-    }
-
-    /// Whether the state has changed since the last pass began.
-    pub(super) const fn has_state_changed(&self) -> bool {
-        self.blocked.has_state_changed
-    }
-
-    /// The number of blocked requests that the pass has yet to plan.
-    pub(super) const fn replans_due(&self) -> usize {
-        self.blocked.replans_due
+        self.submitted > 0 || !self.blocked.is_empty()
     }
 
     /// Updates the counts for a request that is no longer in `stage`.
-    fn leave_stage(&mut self, ticket: u64, stage: &Stage<R>) {
+    #[inline]
+    fn leave_stage(&mut self, ticket: u64, stage: &Stage<R>, is_waiter: bool) {
         match stage {
-            Stage::Read | Stage::Write | Stage::Settle(_) => self.submitted -= 1,
-            Stage::Wait => {
-                self.blocked.tickets.remove(&ticket);
+            Stage::Read | Stage::Write | Stage::Settle(_) => {
+                self.submitted -= 1;
+                if is_waiter {
+                    self.blocked.note_settled();
+                }
             }
-            Stage::Parked | Stage::Forwarded(_) => {}
+            Stage::Wait => self.blocked.remove(ticket),
+            Stage::Parked | Stage::Queued | Stage::Forwarded(_) => {}
         }
     }
 }

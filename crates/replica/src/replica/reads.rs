@@ -50,7 +50,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         ticket: u64,
         cx: &mut Context<'_, P>,
     ) {
-        let is_open = self.open.mark_submitted(ticket, Stage::Read);
+        let is_open = self.open.mark_submitted(ticket, Stage::Read).is_some();
         if is_open {
             self.reads.queued.push(ticket);
             self.start_read_round(cx);

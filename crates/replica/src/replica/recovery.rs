@@ -83,7 +83,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
             open: OpenRequests::new(config.requests_max),
             reads: ReadRounds::default(),
-            routes: Routes::new(timeouts, reads_locally),
+            routes: Routes::new(timeouts, reads_locally, config.window_bytes),
             sweep: Sweep::default(),
 
             applier: Applier::new(persisted.applied, last_index),

@@ -7,6 +7,7 @@
 //! |---|---|---|---|
 //! | parked | `Parked` | a leader is known; a replica without forwarding plans it at once | planned if this node leads, else forwarded |
 //! | held by a leader | `Parked` | a sweep finds that the leader knows the log's cluster version and clocks, and that its machine keeps up | planned, by ticket: for [`Routed`](crate::Routed), the order of arrival |
+//! | queued by a [`Routed`](crate::Routed) node | `Queued` | its window has room: see `routes::admission` | planned or forwarded; rejected under overload |
 //! | probing | `Parked` | the leader knows whether a cluster change is safe | settling, or completed |
 //! | reading | `Read` | Raft confirms that the state is up to date | the machine reads |
 //! | writing | `Write` | its command is committed and applied | completed with the machine's reply, or blocked |
@@ -16,18 +17,18 @@
 //!
 //! # State
 //!
-//! Owns none. It changes `open`, schedules the `sweep`, takes replies from the `applier`, and
+//! Owns none. It changes `open`, takes room in the windows of `routes`, schedules the `sweep`, takes replies from the `applier`, and
 //! reports the end of `alarms`.
 
 use core::time::Duration;
 
-use raft_core::Index;
+use raft_core::{Command, Index};
 use transport::{Context, Input, Process, RequestId, Time, Token};
 
 use super::apply::CommandResult;
-use super::{ALARM, Open, Replica, ReplicaProcess, Stage};
+use super::{ALARM, Open, Pool, Replica, ReplicaProcess, Stage};
 use crate::message::{Origin, Resolution, Wire};
-use crate::routes::{Deadline, Resend};
+use crate::routes::{Path, Resend};
 use crate::{Event, Machine, Plan, Refusal, Request};
 
 /// The delay before a leader plans a held or probing request again.
@@ -35,10 +36,6 @@ const REPLAN_DELAY: Duration = Duration::from_millis(5);
 
 /// The number of blocked requests that one step plans again.
 const PLANS_MAX: usize = 256;
-
-/// The number of blocked requests that may propose a command at once. It is small because they
-/// often compete for the same resource.
-const PROPOSALS_MAX: usize = 64;
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Admits or rejects the request of a local client.
@@ -61,7 +58,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn reason_to_reject(&self, id: RequestId, is_routed: bool) -> Option<Refusal> {
         // Without routing, Raft bounds the requests that it is given, but it sees no held request.
         let is_bounded_here = is_routed || self.sweep.holds_requests();
-        if is_bounded_here && self.open.is_full() {
+        if is_bounded_here && self.open.is_full(Pool::Local) {
             return Some(Refusal::Raft(raft_core::Refusal::Overloaded));
         }
 
@@ -96,9 +93,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             _ => None,
         };
         let deadline = if P::Message::IS_ROUTED {
-            let at = cx.now() + timeouts.request_timeout;
-            self.sweep.schedule_by(at);
-            Some(Deadline::Extensible { at, stalled: self.stalled(cx) })
+            let deadline = self.deadline_after(timeouts.request_timeout, cx);
+            self.sweep.schedule_by(deadline.at());
+            Some(deadline)
         } else {
             None
         };
@@ -160,7 +157,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let (request, stage) = match plan {
             Plan::Read if P::Message::IS_ROUTED => return self.join_read_round(ticket, cx),
             Plan::Read => (raft_core::Request::Read { id }, Stage::Read),
-            Plan::Write(command) => (raft_core::Request::Propose { id, command }, Stage::Write),
+            Plan::Write(command) => return self.propose(ticket, command, now, cx),
             Plan::Change(members, reply) => {
                 (raft_core::Request::Change { id, members }, Stage::Settle(reply))
             }
@@ -170,43 +167,74 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Plan::Answer(reply) if leads => {
                 return self.finish(ticket, Resolution::Done(reply), Token::NONE, cx);
             }
-            Plan::Wait if leads && self.open.may_block() => return self.open.block(ticket),
-            // A follower's state may be stale, and a leader has too many blocked requests.
+            Plan::Wait if leads => return self.block_or_reject(ticket, Token::NONE, cx),
+            // A follower's state may be stale.
             Plan::Answer(_) | Plan::Wait => {
-                use raft_core::Refusal::{NotLeader, Overloaded};
-                let refusal = Refusal::Raft(if leads { Overloaded } else { NotLeader });
+                let refusal = Refusal::Raft(raft_core::Refusal::NotLeader);
                 let resolution = Resolution::Refused(refusal, self.raft.leader());
                 return self.finish(ticket, resolution, Token::NONE, cx);
             }
         };
 
         self.open.mark_submitted(ticket, stage);
-        if leads && matches!(request, raft_core::Request::Propose { .. }) {
-            self.note_stamp(now, cx);
-        }
         self.step_raft(Input::Request(request), cx);
     }
 
-    /// Plans blocked requests again after the state has changed, a bounded number in each step.
+    /// Submits a command that was planned at the log time `now`, unless it must wait for room.
     #[inline]
-    pub(super) fn replan_blocked<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        self.open.begin_pass_if_changed();
-
-        let mut proposals = 0;
-        for _ in 0..self.open.replans_due().min(PLANS_MAX) {
-            // Further attempts would only fill the log. The other requests wait for the change that
-            // these proposals make.
-            if proposals >= PROPOSALS_MAX {
-                return self.open.end_pass();
+    fn propose<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        command: M::Command,
+        now: Time,
+        cx: &mut Context<'_, P>,
+    ) {
+        if P::Message::IS_ROUTED {
+            let bytes = command.weight_bytes();
+            if !self.routes.admission.admits(Path::Propose, bytes)
+                && self.defer(ticket, Path::Propose, bytes, cx)
+            {
+                return;
             }
-            let Some(ticket) = self.open.unblock_next() else {
+
+            let stalled = self.stalled(cx);
+            if let Some(open) = self.open.mark_submitted(ticket, Stage::Write) {
+                self.routes.admission.start_proposed(&mut open.pass, bytes, cx.now(), stalled);
+            }
+        } else {
+            self.open.mark_submitted(ticket, Stage::Write);
+        }
+
+        if self.leads() {
+            self.note_stamp(now, cx);
+        }
+        let id = RequestId(ticket);
+        self.step_raft(Input::Request(raft_core::Request::Propose { id, command }), cx);
+    }
+
+    /// Blocks a request, unless there are too many waiters. It has had no effect, so the client may
+    /// then repeat it.
+    fn block_or_reject<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        after: Token,
+        cx: &mut Context<'_, P>,
+    ) {
+        if self.open.may_block(ticket) {
+            self.block(ticket, cx);
+        } else {
+            self.reject_as_overloaded(ticket, after, cx);
+        }
+    }
+
+    /// Plans blocked requests again after the state has changed, a bounded number in each step.
+    pub(super) fn replan_blocked<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        for _ in 0..PLANS_MAX {
+            let Some(ticket) = self.open.blocked.next() else {
                 return;
             };
-
+            self.open.park(ticket);
             self.plan(ticket, cx);
-            if matches!(self.open.get(ticket).map(Open::stage), Some(Stage::Write)) {
-                proposals += 1;
-            }
         }
     }
 
@@ -227,18 +255,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return self.alarms.note_ended(id);
         };
 
+        let is_waiter = open.is_waiter();
         let resolution = match open.take_planned_reply() {
             Some(reply) => Resolution::Done(reply),
             None => match index.and_then(|index| self.applier.take_result(index)) {
-                Some(CommandResult::Reply(reply)) => Resolution::Done(reply),
-                Some(CommandResult::Blocked) if self.open.may_block() => {
-                    return self.open.block(ticket);
+                Some(CommandResult::Reply(reply)) => {
+                    if is_waiter {
+                        self.open.blocked.start_over();
+                    }
+                    Resolution::Done(reply)
                 }
-                // A blocked command had no effect, so the client may repeat it.
-                Some(CommandResult::Blocked) => {
-                    let refusal = Refusal::Raft(raft_core::Refusal::Overloaded);
-                    Resolution::Refused(refusal, self.raft.leader())
-                }
+                Some(CommandResult::Blocked) => return self.block_or_reject(ticket, after, cx),
                 None => Resolution::Unknown,
             },
         };

@@ -32,7 +32,7 @@ impl<M: Machine, W> Replica<M, W> {
             };
             let event = match open.stage() {
                 Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) => Event::Unknown { id },
-                Stage::Parked | Stage::Read | Stage::Wait => {
+                Stage::Parked | Stage::Queued | Stage::Read | Stage::Wait => {
                     Event::Refused { request: Request { id, ask: open.ask }, leader, refusal }
                 }
             };

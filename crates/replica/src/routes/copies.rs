@@ -25,7 +25,7 @@ const INCARNATIONS_MAX: usize = 1 << 16;
 
 /// How many of the newest incarnations keep their missing numbers, and how many each keeps.
 const RECENT_MAX: usize = 256;
-const MISSING_MAX: usize = 4_096;
+pub(super) const MISSING_MAX: usize = 4_096;
 
 /// The sending side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]

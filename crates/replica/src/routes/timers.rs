@@ -4,7 +4,12 @@
 //! A *long step* is one in which a node is busy, for example with a slow command. Timers do not run
 //! meanwhile: each remembers [`Replica::stalled`](crate::Replica::stalled), the total time of such
 //! steps, and is postponed by its increase. For a deadline, that extension is limited to twice the
-//! step limit, and ends once the request waits for a former leader.
+//! step limit, and ends once the request waits for a former leader. A request that waits for room
+//! gets none for long steps in which other requests keep completing, or a slow machine would never
+//! reject its excess.
+//!
+//! A request in flight also has a *grace period* of half its timeout: from its start, and from each
+//! move of the `backlog` ahead of it. That ends with its leader.
 //!
 //! # State
 //!
@@ -28,31 +33,34 @@ pub(crate) struct Sweep {
 
 /// The time at which a request times out.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) enum Deadline {
-    /// Long steps postpone `at`. `stalled` is their total when the request arrived, because earlier
-    /// ones have not delayed it.
-    Extensible { at: Time, stalled: Duration },
-    /// Nothing postpones it: the request waits for a former leader.
-    Fixed(Time),
+pub(crate) struct Deadline {
+    at: Time,
+    timeout_ns: u64,
+    /// The long steps before the request arrived, which have not delayed it.
+    earlier: Stall,
+    /// The end of the grace period after the latest move ahead of the request.
+    grace_end: Time,
+    /// Whether nothing postpones `at`, because the request waits for a former leader.
+    is_fixed: bool,
 }
 
 /// The timer that repeats a forwarded request. It runs only while the request is forwarded.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Resend {
     /// The time between two copies, at least [`RETRY_DELAY`].
-    interval: Duration,
-    /// When the latest copy was sent.
-    sent: Time,
-    /// The total of long steps at that time.
-    stalled: Duration,
+    interval_ns: u64,
+    /// When the latest copy was sent, or the backlog ahead of it last moved.
+    since: Time,
+    /// The total of long steps when that copy was sent.
+    stalled_ns: u64,
 }
 
-/// The long steps so far, as one sweep sees them.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Stall {
-    pub(super) total: Duration,
-    /// How far they may postpone one deadline.
-    pub(super) extension_max: Duration,
+/// The long steps so far.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Stall {
+    pub(super) total_ns: u64,
+    /// The part of them in which requests kept completing.
+    pub(super) worked_ns: u64,
 }
 
 impl Sweep {
@@ -88,13 +96,61 @@ impl Sweep {
 }
 
 impl Deadline {
+    pub(super) fn new(now: Time, timeout: Duration, earlier: Stall) -> Self {
+        let timeout_ns = nanos(timeout);
+        let at = now.plus_nanos(timeout_ns);
+        Self { at, timeout_ns, earlier, grace_end: Time::ZERO, is_fixed: false }
+    }
+
+    /// Counts the timeout from `start`, unless the deadline is fixed.
+    pub(super) const fn restart_at(&mut self, start: Time) {
+        if !self.is_fixed {
+            self.at = start.plus_nanos(self.timeout_ns);
+        }
+    }
+
+    /// Sets the deadline for good.
+    pub(super) const fn fix(&mut self, at: Time) {
+        self.at = at;
+        self.is_fixed = true;
+    }
+
+    /// Begins a grace period.
+    pub(super) fn grant_grace(&mut self, from: Time) {
+        self.grace_end = self.grace_end.max(from.plus_nanos(self.patience_ns()));
+    }
+
+    /// The deadline without any extension.
+    pub(crate) const fn at(self) -> Time {
+        self.at
+    }
+
+    /// The length of a grace period.
+    pub(super) const fn patience_ns(self) -> u64 {
+        self.timeout_ns / 2
+    }
+
+    pub(super) const fn grace_end(self) -> Time {
+        self.grace_end
+    }
+
     /// The deadline, with the extension for the long steps so far.
-    pub(super) fn due(self, stall: Stall) -> Time {
-        match self {
-            Self::Extensible { at, stalled } => {
-                at + stall.total.saturating_sub(stalled).min(stall.extension_max)
-            }
-            Self::Fixed(at) => at,
+    pub(super) fn due(self, stall: Stall, extension_max: Duration) -> Time {
+        self.extended(stall.total_ns.saturating_sub(self.earlier.total_ns), extension_max)
+    }
+
+    /// As [`due`](Self::due), for a request that waits for room.
+    pub(super) fn due_in_queue(self, stall: Stall, extension_max: Duration) -> Time {
+        let stalled_ns = stall.total_ns.saturating_sub(self.earlier.total_ns);
+        let worked_ns = stall.worked_ns - self.earlier.worked_ns;
+        self.extended(stalled_ns.saturating_sub(worked_ns), extension_max)
+    }
+
+    fn extended(self, extension_ns: u64, extension_max: Duration) -> Time {
+        if self.is_fixed {
+            self.at
+        } else {
+            self.at.plus_nanos(extension_ns.min(nanos(extension_max)))
         }
     }
 }
@@ -102,17 +158,29 @@ impl Deadline {
 impl Resend {
     /// Creates a timer, which must be [restarted](Self::restart) with each copy, also the first.
     pub(crate) fn new(interval: Duration) -> Self {
-        Self { interval: interval.max(RETRY_DELAY), sent: Time::ZERO, stalled: Duration::ZERO }
+        Self { interval_ns: nanos(interval.max(RETRY_DELAY)), since: Time::ZERO, stalled_ns: 0 }
     }
 
-    /// Records that a copy is sent. `stalled` is the total of long steps.
-    pub(super) const fn restart(&mut self, now: Time, stalled: Duration) {
-        self.sent = now;
-        self.stalled = stalled;
+    /// Records that a copy is sent.
+    pub(super) const fn restart(&mut self, now: Time, stall: Stall) {
+        self.since = now;
+        self.stalled_ns = stall.total_ns;
     }
 
-    /// When to send the next copy. `stalled` is the total of long steps.
-    pub(super) fn due(self, stalled: Duration) -> Time {
-        self.sent + self.interval + stalled.saturating_sub(self.stalled)
+    /// Records that the backlog ahead of the request has moved, so that a copy would only add to it.
+    pub(super) fn postpone(&mut self, moved: Time) {
+        self.since = self.since.max(moved);
     }
+
+    /// When to send the next copy.
+    pub(super) const fn due(self, stall: Stall) -> Time {
+        let stalled_ns = stall.total_ns.saturating_sub(self.stalled_ns);
+        self.since.plus_nanos(self.interval_ns).plus_nanos(stalled_ns)
+    }
+}
+
+/// A duration in nanoseconds, at most 584 years.
+#[inline]
+pub(super) fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,5 +1,6 @@
 //! Integration tests of replicated state machines, in one test binary.
 
+mod admission;
 mod backlog;
 mod campaign;
 mod database;
@@ -8,8 +9,10 @@ mod encoding;
 mod environments;
 mod identity;
 mod leases;
+mod load;
 mod long_steps;
 mod members;
+mod overload;
 mod pauses;
 mod queue;
 mod requests;

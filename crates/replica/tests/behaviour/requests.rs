@@ -142,6 +142,23 @@ fn replanning_blocked_requests_is_bounded() {
 }
 
 #[test]
+fn many_waiters_are_served_oldest_first() {
+    let (mut cluster, leader, _) = unrouted();
+    for id in 0..200 {
+        cluster.request(leader, request(id, Op::Pop)).unwrap();
+    }
+
+    // The second push follows the attempts of the oldest waiters in the same batch.
+    cluster.request(leader, request(200, Op::Push(7))).unwrap();
+    cluster.run_until(|it| it.running(leader).unwrap().machine().numbers() == [7]).unwrap();
+    cluster.request(leader, request(201, Op::Push(8))).unwrap();
+    cluster.settle().unwrap();
+
+    let responses = responses(&mut cluster, leader);
+    assert!(responses.contains(&done(0, 7)) && responses.contains(&done(1, 8)), "{responses:?}");
+}
+
+#[test]
 fn timed_out_blocked_request_is_never_executed() {
     let (mut cluster, leader, follower) = routed();
     for node in [leader, follower] {

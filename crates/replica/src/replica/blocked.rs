@@ -1,0 +1,97 @@
+//! Blocked requests, and the order in which they are planned again.
+//!
+//! A *pass* plans each blocked request again, oldest first, over several steps if necessary.
+//!
+//! | event | effect |
+//! |---|---|
+//! | the state changes | a pass begins, or follows the current one |
+//! | [`SUBMITTED_MAX`] waiters have a command in flight | the pass pauses until one of them ends |
+//! | a waiter's command succeeds | the pass starts over, so that the oldest waiter is next |
+//!
+//! # Invariant
+//!
+//! After a change of the state, every request that was blocked then is planned again. Other changes
+//! do not restart a pass, and each restart before it reaches a request ends an older one.
+//!
+//! # State
+//!
+//! Owns [`Blocked`], and changes nothing else.
+
+use alloc::collections::BTreeSet;
+
+/// The number of waiters that may have a command in flight. It is small because they often compete
+/// for the same resource.
+const SUBMITTED_MAX: usize = 64;
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Blocked {
+    /// Exactly the requests in the stage `Wait`.
+    tickets: BTreeSet<u64>,
+    /// Whether the state has changed since the last pass began.
+    has_state_changed: bool,
+    pass: Option<Remaining>,
+    /// The number of waiters in the stages `Read`, `Write` and `Settle`.
+    submitted: usize,
+}
+
+/// The tickets that a pass has yet to visit, including both ends.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Remaining {
+    first: u64,
+    last: u64,
+}
+
+impl Blocked {
+    pub(super) fn insert(&mut self, ticket: u64) {
+        self.tickets.insert(ticket);
+    }
+
+    pub(super) fn remove(&mut self, ticket: u64) {
+        self.tickets.remove(&ticket);
+    }
+
+    pub(super) const fn note_state_change(&mut self) {
+        self.has_state_changed = true;
+    }
+
+    pub(super) const fn note_submitted(&mut self) {
+        self.submitted += 1;
+    }
+
+    pub(super) const fn note_settled(&mut self) {
+        self.submitted -= 1;
+    }
+
+    /// Records that the command of a waiter has succeeded.
+    pub(super) const fn start_over(&mut self) {
+        self.pass = None;
+        self.has_state_changed = true;
+    }
+
+    /// The next request to plan again, if the pass can continue. It stays blocked.
+    pub(super) fn next(&mut self) -> Option<u64> {
+        while self.has_replans() {
+            let Some(Remaining { first, last }) = self.pass.take() else {
+                self.has_state_changed = false;
+                self.pass = self.tickets.last().map(|&last| Remaining { first: 0, last });
+                continue;
+            };
+
+            if let Some(&ticket) = self.tickets.range(first..=last).next() {
+                self.pass = (ticket < last).then(|| Remaining { first: ticket + 1, last });
+                return Some(ticket);
+            }
+        }
+        None
+    }
+
+    /// Whether a pass can begin or continue now.
+    #[inline]
+    pub(super) const fn has_replans(&self) -> bool {
+        (self.has_state_changed || self.pass.is_some()) && self.submitted < SUBMITTED_MAX
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.tickets.is_empty()
+    }
+}

@@ -1,0 +1,239 @@
+//! Progress of a backlog: a request in flight does not time out while those ahead of it complete.
+//!
+//! | event | requests whose timers restart |
+//! |---|---|
+//! | a request completes, blocks, or is rejected by the leader's admission control, and it was slow or others wait | those that this node started no earlier |
+//! | the leader reports that its backlog moves, and names the oldest request of this node | that one, and those started no earlier |
+//!
+//! Requests *behind* one postpone nothing, so a lost message is still noticed under load. A
+//! follower needs the leader's [`Notice`], because it does not see the requests of other nodes.
+//!
+//! A leader also reports that a request has blocked. It then takes no room at the follower either.
+//!
+//! # State
+//!
+//! Owns [`Backlog`]. It also reports trips to `admission`, blocks requests in `open`, and schedules
+//! the `sweep`.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use transport::{Context, NodeId, Time, Token};
+
+use super::admission::{Pass, Path, Trip};
+use super::timers::nanos;
+use crate::message::{Answer, Attempt, Notice, Origin, Wire};
+use crate::replica::{ReplicaProcess, Stage};
+use crate::{Machine, Message, Replica};
+
+/// A request is *slow* after this time in flight, or after a sixteenth of the timeout if that is
+/// shorter.
+const SLOW_MAX: Duration = Duration::from_millis(250);
+
+/// The least time between two notices of progress: in all, and for each open request, which a
+/// notice visits.
+const NOTICE_PAUSE_NS_MIN: u64 = 25_000_000;
+const NOTICE_PAUSE_NS_PER_REQUEST: u64 = 2_000;
+
+/// Moves that end within this time of each other count as one.
+const MOVE_RESOLUTION_NS: u64 = 1_000_000;
+
+/// How many moves are recorded before a sweep applies them.
+const MOVES_MAX: usize = 4_096;
+
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Backlog {
+    slow_ns: u64,
+    moves: Moves,
+    /// When the leader may next report progress.
+    notice_at: Time,
+    /// The total of long steps at the latest move.
+    stalled_ns: u64,
+    /// The part of that total in which requests kept completing. It is ordinary work, for which a
+    /// waiting request gets no more time.
+    worked_ns: u64,
+}
+
+/// The moves since the last sweep. Both of their times ascend.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Moves(Vec<Move>);
+
+/// The end of a request under load.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Move {
+    started: Time,
+    ended: Time,
+}
+
+impl Backlog {
+    pub(super) fn new(request_timeout: Duration) -> Self {
+        Self {
+            slow_ns: nanos(SLOW_MAX.min(request_timeout / 16)),
+            moves: Moves::default(),
+            notice_at: Time::ZERO,
+            stalled_ns: 0,
+            worked_ns: 0,
+        }
+    }
+
+    pub(super) fn take_moves(&mut self) -> Moves {
+        mem::take(&mut self.moves)
+    }
+
+    pub(super) const fn worked_ns(&self) -> u64 {
+        self.worked_ns
+    }
+
+    /// Accounts for the long steps since the previous move. Up to twice the time of a slow request,
+    /// they are a series of ordinary commands.
+    fn note_work(&mut self, stalled: Duration) {
+        let stalled_ns = nanos(stalled);
+        let gap_ns = stalled_ns.saturating_sub(mem::replace(&mut self.stalled_ns, stalled_ns));
+        if gap_ns <= 2 * self.slow_ns {
+            self.worked_ns += gap_ns;
+        }
+    }
+}
+
+impl Moves {
+    fn push(&mut self, new: Move) {
+        // A move is redundant beside one that started no later and ended no earlier.
+        while self.0.pop_if(|last| last.started >= new.started).is_some() {}
+        if self.0.last().is_none_or(|last| last.ended.plus_nanos(MOVE_RESOLUTION_NS) <= new.ended) {
+            self.0.push(new);
+        }
+    }
+
+    /// When the last of the requests ended that started no later than `started`.
+    pub(super) fn latest_ahead_of(&self, started: Time) -> Option<Time> {
+        let ahead = &self.0[..self.0.partition_point(|it| it.started <= started)];
+        ahead.last().map(|it| it.ended)
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Records that a request has left the window of `path` with a result.
+    #[inline]
+    pub(super) fn note_result<P: ReplicaProcess<M>>(
+        &mut self,
+        pass: &Pass,
+        path: Path,
+        cx: &mut Context<'_, P>,
+    ) {
+        let trip_ns = cx.now().as_nanos().saturating_sub(pass.started.as_nanos());
+        if trip_ns >= self.routes.backlog.slow_ns || self.routes.admission.is_limiting(path) {
+            self.note_result_under_load(pass, path, trip_ns, cx);
+        }
+    }
+
+    /// Frees the room of a request that has reached the end of the backlog, but is not done.
+    pub(super) fn note_response<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        cx: &mut Context<'_, P>,
+    ) {
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        if let Some(path) = self.routes.admission.release(&mut open.pass, ticket, open.origin) {
+            let pass = open.pass;
+            self.note_result(&pass, path, cx);
+        }
+    }
+
+    #[cold]
+    fn note_result_under_load<P: ReplicaProcess<M>>(
+        &mut self,
+        pass: &Pass,
+        path: Path,
+        trip_ns: u64,
+        cx: &mut Context<'_, P>,
+    ) {
+        let slow_ns = self.routes.backlog.slow_ns;
+        let stalled = self.stalled(cx);
+        let target_ns = nanos(self.routes.timeouts.request_timeout / 4);
+        let trip = Trip { duration_ns: trip_ns, stalled, slow_ns, target_ns };
+        self.routes.admission.note_trip(pass, path, trip);
+        self.routes.backlog.note_work(stalled);
+
+        self.note_move(pass.started, cx.now());
+        if path == Path::Propose && self.routes.backlog.notice_at <= cx.now() {
+            let pause_ns = self.open_len() as u64 * NOTICE_PAUSE_NS_PER_REQUEST;
+            self.routes.backlog.notice_at = cx.now().plus_nanos(pause_ns.max(NOTICE_PAUSE_NS_MIN));
+            self.report_progress(cx);
+        }
+    }
+
+    fn note_move(&mut self, started: Time, ended: Time) {
+        let moves = &mut self.routes.backlog.moves;
+        moves.push(Move { started, ended });
+        if moves.0.len() >= MOVES_MAX {
+            self.sweep.schedule_now();
+        }
+    }
+
+    /// Tells each peer with a request in the backlog that the backlog moves.
+    fn report_progress<P: ReplicaProcess<M>>(&self, cx: &mut Context<'_, P>) {
+        let mut oldest = BTreeMap::<NodeId, Attempt>::new();
+        for open in self.open.iter().filter(|open| !matches!(open.stage(), Stage::Wait)) {
+            if let Origin::Peer(node, attempt) = open.origin {
+                let known = oldest.entry(node).or_insert(attempt);
+                if attempt.number < known.number {
+                    *known = attempt;
+                }
+            }
+        }
+
+        for (node, attempt) in oldest {
+            let notice = Answer::notice(attempt, Notice::Progress);
+            self.send(node, Message::Answer(notice), Token::NONE, cx);
+        }
+    }
+
+    /// Blocks a request, and frees its room here and at the node that has forwarded it.
+    pub(crate) fn block<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+        let new_waiter = self.open.get(ticket).filter(|it| !it.is_waiter()).map(|it| it.origin);
+        self.open.block(ticket);
+        self.note_response(ticket, cx);
+
+        if let Some(Origin::Peer(node, attempt)) = new_waiter {
+            let notice = Answer::notice(attempt, Notice::Blocked);
+            self.send(node, Message::Answer(notice), Token::NONE, cx);
+        }
+    }
+
+    /// Handles the leader's notice about a forwarded request.
+    #[cold]
+    pub(super) fn on_notice<P: ReplicaProcess<M>>(
+        &mut self,
+        Attempt { ticket, term, .. }: Attempt,
+        notice: Notice,
+        cx: &mut Context<'_, P>,
+    ) {
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        if !matches!(open.stage(), Stage::Forwarded(attempt) if attempt.term == term) {
+            return;
+        }
+
+        let started = open.pass.started;
+        match notice {
+            Notice::Progress => self.note_move(started, cx.now()),
+            Notice::Blocked => {
+                let is_first = !open.is_waiter();
+                let Some(open) = self.open.mark_blocked_at_leader(ticket) else {
+                    return;
+                };
+
+                // The leader counts the timeout from the arrival, and its rejection is certain.
+                if is_first && let Some(deadline) = &mut open.deadline {
+                    deadline.restart_at(started);
+                }
+                self.note_response(ticket, cx);
+            }
+        }
+    }
+}

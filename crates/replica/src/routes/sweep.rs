@@ -1,0 +1,192 @@
+//! The sweep: checks all open requests for timeouts and retries. `routes` lists the transitions,
+//! and `timers` the extensions of a timeout.
+//!
+//! # State
+//!
+//! Owns none. It runs the `sweep`, takes the moves of the `backlog`, and changes the timers and
+//! stages in `open`.
+
+use core::time::Duration;
+
+use transport::{Context, Process, Time, Token};
+
+use super::admission::Path;
+use super::backlog::Moves;
+use super::timers::{Deadline, Stall, nanos};
+use super::{RETRY_DELAY, Raft};
+use crate::message::{Origin, Resolution, Wire};
+use crate::replica::{Open, ReplicaProcess, Stage};
+use crate::{Machine, Refusal, Replica};
+
+/// How long to wait for a former leader's response.
+const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The least time between two sweeps for timers, for each open request. It keeps their share of the
+/// processor small, however many requests wait.
+const PAUSE_NS_PER_REQUEST: u64 = 2_000;
+
+/// What the timers of all requests depend on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct View {
+    term: u64,
+    /// `None` without a leader.
+    path: Option<Path>,
+    stall: Stall,
+    /// How far long steps may postpone one deadline.
+    extension_max: Duration,
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Checks every open request: after a leader change, at a timeout, and soon after one was
+    /// rejected or held.
+    pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        self.sweep.begin();
+        let view = self.view(cx);
+        let moves = self.routes.backlog.take_moves();
+        for ticket in self.open.tickets() {
+            self.sweep_request(ticket, view, &moves, cx);
+        }
+
+        // A sweep visits every request, so timers that expire close together share one.
+        let timers =
+            self.open.iter().flat_map(|open| [timeout_due(open, view), resend_due(open, view)]);
+        if let Some(next) = timers.flatten().min() {
+            let pause_ns = nanos(RETRY_DELAY).max(self.open_len() as u64 * PAUSE_NS_PER_REQUEST);
+            self.sweep.schedule_by(next.max(cx.now().plus_nanos(pause_ns)));
+        }
+    }
+
+    /// Starts the retransmission timer of a request that is being forwarded.
+    pub(super) fn restart_resend<P: Process>(&mut self, ticket: u64, cx: &Context<'_, P>) {
+        let stall = self.stall(cx);
+        if let Some(resend) = self.open.get_mut(ticket).and_then(|open| open.resend.as_mut()) {
+            resend.restart(cx.now(), stall);
+            self.sweep.schedule_by(resend.due(stall));
+        }
+    }
+
+    /// The deadline of a request that arrives now.
+    #[inline]
+    pub(crate) fn deadline_after<P: Process>(
+        &self,
+        timeout: Duration,
+        cx: &Context<'_, P>,
+    ) -> Deadline {
+        Deadline::new(cx.now(), timeout, self.stall(cx))
+    }
+
+    pub(super) fn view<P: Process>(&self, cx: &Context<'_, P>) -> View {
+        let extension_max = cx.step_limit().saturating_mul(2);
+        View { term: self.raft.term().0, path: self.path(), stall: self.stall(cx), extension_max }
+    }
+
+    #[inline]
+    fn stall<P: Process>(&self, cx: &Context<'_, P>) -> Stall {
+        Stall { total_ns: nanos(self.stalled(cx)), worked_ns: self.routes.backlog.worked_ns() }
+    }
+
+    /// Checks one request, in a sweep that began with `view`.
+    fn sweep_request<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        view: View,
+        moves: &Moves,
+        cx: &mut Context<'_, P>,
+    ) {
+        let now = cx.now();
+        let leads = self.leads();
+        let leader = self.raft.leader();
+        let Some(open) = self.open.get_mut(ticket) else {
+            return;
+        };
+        postpone_timers(open, moves);
+        let is_read = M::is_read(&open.ask);
+        let is_late = timeout_due(open, view).is_some_and(|due| due <= now);
+
+        // A request that is safe to repeat does not wait for a response that may never come.
+        let is_at_former_leader =
+            matches!(open.stage(), Stage::Forwarded(attempt) if attempt.term < view.term);
+        let is_resend_due = resend_due(open, view).is_some_and(|due| due <= now);
+        if is_resend_due || is_read && is_at_former_leader {
+            open.abandon_attempt();
+        }
+
+        let resolution = match open.stage() {
+            // The write may be in a log and still commit, so a rejection could be untrue.
+            Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
+                Resolution::Unknown
+            }
+            Stage::Queued if is_late && leader.is_some() => return self.reject_waiting(ticket, cx),
+            _ if is_late => {
+                let cause = self.raft.why_leaderless();
+                Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
+            }
+            // The peer resends its request to the new leader itself. If this node also forwarded
+            // it, every leader change would double the number of copies.
+            Stage::Parked | Stage::Queued if !leads && matches!(open.origin, Origin::Peer(..)) => {
+                Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
+            }
+            Stage::Parked => return self.route(ticket, cx),
+            Stage::Queued if view.path.is_some_and(|path| open.pass.awaits_other_than(path)) => {
+                self.park(ticket);
+                return self.route(ticket, cx);
+            }
+            // Only the leader sees state changes immediately.
+            Stage::Wait if !leads => Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None),
+            // The former leader may still report the outcome of this write, but is probably down.
+            Stage::Forwarded(..) if is_at_former_leader => {
+                self.routes.admission.release(&mut open.pass, ticket, open.origin);
+                if let Some(deadline) = &mut open.deadline {
+                    let due = deadline.due(view.stall, view.extension_max);
+                    deadline.fix(due.min(now + FORMER_LEADER_TIMEOUT));
+                }
+                return;
+            }
+            _ => return,
+        };
+        self.finish(ticket, resolution, Token::NONE, cx);
+    }
+}
+
+/// Restarts the timers of a request in flight, if the backlog ahead of it has moved.
+fn postpone_timers<Q, R>(open: &mut Open<Q, R>, moves: &Moves) {
+    let is_in_flight = matches!(open.stage(), Stage::Forwarded(_) | Stage::Write);
+    let Some(moved) = moves.latest_ahead_of(open.pass.started).filter(|_| is_in_flight) else {
+        return;
+    };
+
+    if let Some(deadline) = &mut open.deadline {
+        deadline.grant_grace(moved);
+    }
+    if let Some(resend) = &mut open.resend {
+        resend.postpone(moved);
+    }
+}
+
+/// When a request times out.
+pub(super) fn timeout_due<Q, R>(open: &Open<Q, R>, view: View) -> Option<Time> {
+    let mut deadline = open.deadline?;
+    let has_its_leader = match open.stage() {
+        Stage::Queued => return Some(deadline.due_in_queue(view.stall, view.extension_max)),
+        Stage::Forwarded(attempt) => view.path.is_some() && attempt.term == view.term,
+        Stage::Write => view.path == Some(Path::Propose),
+        Stage::Read => view.path.is_some(),
+        Stage::Parked | Stage::Settle(_) | Stage::Wait => false,
+    };
+
+    let due = deadline.due(view.stall, view.extension_max);
+    // A waiter may be forwarded again and again, and must still time out.
+    let is_forwarded_waiter = open.is_waiter() && matches!(open.stage(), Stage::Forwarded(_));
+    if open.pass.is_in_flight() && !is_forwarded_waiter {
+        deadline.grant_grace(open.pass.started);
+    }
+    Some(if has_its_leader { due.max(deadline.grace_end()) } else { due })
+}
+
+/// When a forwarded request is sent again.
+fn resend_due<Q, R>(open: &Open<Q, R>, view: View) -> Option<Time> {
+    match (open.stage(), open.resend) {
+        (Stage::Forwarded(..), Some(resend)) => Some(resend.due(view.stall)),
+        _ => None,
+    }
+}

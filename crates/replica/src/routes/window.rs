@@ -1,0 +1,236 @@
+//! A window: a limit on the requests in flight, and the queues of those that wait for room.
+//!
+//! Requests fall into three *size classes*. A class has room in either of two cases:
+//!
+//! - It is within the limit together with the smaller classes. So a request never waits for larger
+//!   ones.
+//! - It has at most an eighth of the limit. So smaller requests cannot starve it.
+//!
+//! Within a class, each source of requests has a queue in the order of arrival, and the sources
+//! take turns. Otherwise a leader's own clients would crowd out its followers, which forward only a
+//! window at a time.
+//!
+//! # Invariants
+//!
+//! - A class with nothing in flight has room, so a request of any size can start.
+//! - Each class exceeds the limit by at most one request.
+//!
+//! # State
+//!
+//! Owns [`Window`], and changes nothing else.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::ops::Bound::{Excluded, Unbounded};
+
+use transport::NodeId;
+
+/// The largest request of the first size class, and of the second.
+pub(super) const SMALL_BYTES_MAX: usize = 2 << 10;
+const MEDIUM_BYTES_MAX: usize = 64 << 10;
+const CLASSES: usize = 3;
+
+/// The least that a request counts. With the default window, four followers then forward no more
+/// requests than their leader accepts.
+const CHARGE_BYTES_MIN: usize = 512;
+
+/// The part of the limit that each class may always use is the reciprocal of this.
+const RESERVE_DIVISOR: usize = 8;
+
+/// The peer that has forwarded a request, or `None` for this node's own clients.
+pub(super) type Source = Option<NodeId>;
+
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Window {
+    pub(super) limit: Load,
+    /// The sum over the classes.
+    in_flight: Load,
+    /// The number of requests in all queues.
+    waiting: usize,
+    classes: [Class; CLASSES],
+}
+
+/// An amount of requests.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Load {
+    pub(super) requests: usize,
+    pub(super) bytes: usize,
+}
+
+/// What a request counts in a window.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Charge {
+    bytes: u32,
+    class: u8,
+}
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+struct Class {
+    in_flight: Load,
+    /// No queue is empty.
+    queues: BTreeMap<Source, Queue>,
+    /// The source that had the last turn.
+    last_served: Source,
+}
+
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+struct Queue {
+    tickets: BTreeSet<u64>,
+    bytes: usize,
+    /// Whether it has rejected a request since it was last empty.
+    is_overloaded: bool,
+}
+
+/// The waiting request whose turn it is.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct Turn {
+    pub(super) ticket: u64,
+    /// Whether its queue has rejected a request since it was last empty.
+    pub(super) is_overloaded: bool,
+}
+
+impl Charge {
+    #[inline]
+    pub(super) fn new(bytes: usize) -> Self {
+        let class = u8::from(bytes > SMALL_BYTES_MAX) + u8::from(bytes > MEDIUM_BYTES_MAX);
+        Self { bytes: bytes.clamp(CHARGE_BYTES_MIN, u32::MAX as usize) as u32, class }
+    }
+
+    const fn bytes(self) -> usize {
+        self.bytes as usize
+    }
+
+    const fn class(self) -> usize {
+        self.class as usize
+    }
+}
+
+impl Load {
+    #[inline]
+    const fn add(&mut self, charge: Charge) {
+        self.requests += 1;
+        self.bytes += charge.bytes();
+    }
+
+    #[inline]
+    const fn subtract(&mut self, charge: Charge) {
+        self.requests -= 1;
+        self.bytes -= charge.bytes();
+    }
+
+    #[inline]
+    const fn is_below(self, limit: Self) -> bool {
+        self.requests < limit.requests && self.bytes < limit.bytes
+    }
+}
+
+impl Window {
+    /// Creates a window that limits only the bytes.
+    pub(super) fn new(bytes_max: usize) -> Self {
+        Self {
+            limit: Load { requests: usize::MAX, bytes: bytes_max },
+            in_flight: Load::default(),
+            waiting: 0,
+            classes: Default::default(),
+        }
+    }
+
+    /// Counts a request as in flight, whether or not there is room.
+    #[inline]
+    pub(super) const fn enter(&mut self, charge: Charge) {
+        self.in_flight.add(charge);
+        self.classes[charge.class()].in_flight.add(charge);
+    }
+
+    #[inline]
+    pub(super) const fn leave(&mut self, charge: Charge) {
+        self.in_flight.subtract(charge);
+        self.classes[charge.class()].in_flight.subtract(charge);
+    }
+
+    pub(super) fn enqueue(&mut self, source: Source, ticket: u64, charge: Charge) {
+        let queue = self.classes[charge.class()].queues.entry(source).or_default();
+        let is_new = queue.tickets.insert(ticket);
+        debug_assert!(is_new, "a request waits only once");
+        queue.bytes += charge.bytes();
+        self.waiting += 1;
+    }
+
+    /// Removes a waiting request.
+    pub(super) fn dequeue(&mut self, source: Source, ticket: u64, charge: Charge) {
+        let queues = &mut self.classes[charge.class()].queues;
+        let queue = queues.entry(source).or_default();
+        let was_waiting = queue.tickets.remove(&ticket);
+        debug_assert!(was_waiting, "only a waiting request leaves a queue");
+        queue.bytes -= charge.bytes();
+        if queue.tickets.is_empty() {
+            queues.remove(&source);
+        }
+        self.waiting -= 1;
+    }
+
+    /// Records that the queue of a waiting request rejects it.
+    pub(super) fn note_overload(&mut self, source: Source, charge: Charge) {
+        if let Some(queue) = self.classes[charge.class()].queues.get_mut(&source) {
+            queue.is_overloaded = true;
+        }
+    }
+
+    /// Chooses a waiting request for which there is room. It stays in its queue.
+    pub(super) fn next_turn(&mut self) -> Option<Turn> {
+        let Class { queues, last_served, .. } = &mut self.classes[self.movable_class()?];
+        let later = queues.range((Excluded(*last_served), Unbounded)).next();
+        let (source, queue) = later.or(queues.first_key_value())?;
+        *last_served = *source;
+        Some(Turn { ticket: *queue.tickets.first()?, is_overloaded: queue.is_overloaded })
+    }
+
+    /// Whether a new request may start at once.
+    #[inline]
+    pub(super) fn admits(&self, charge: Charge) -> bool {
+        let is_unloaded = self.waiting == 0 && self.in_flight.is_below(self.limit);
+        is_unloaded
+            || self.classes[charge.class()].queues.is_empty() && self.has_room(charge.class())
+    }
+
+    /// Whether a waiting request can start.
+    #[inline]
+    pub(super) fn has_turn(&self) -> bool {
+        self.waiting > 0 && self.movable_class().is_some()
+    }
+
+    pub(super) const fn waiting(&self) -> usize {
+        self.waiting
+    }
+
+    /// The size of the queue in which such a request would wait.
+    pub(super) fn waiting_bytes(&self, source: Source, charge: Charge) -> usize {
+        self.classes[charge.class()].queues.get(&source).map_or(0, |queue| queue.bytes)
+    }
+
+    pub(super) const fn in_flight(&self) -> usize {
+        self.in_flight.requests
+    }
+
+    /// The number of requests in flight in the class of `charge`.
+    pub(super) const fn in_flight_like(&self, charge: Charge) -> usize {
+        self.classes[charge.class()].in_flight.requests
+    }
+
+    /// The smallest class that has both room and a waiting request.
+    fn movable_class(&self) -> Option<usize> {
+        (0..CLASSES).find(|&class| !self.classes[class].queues.is_empty() && self.has_room(class))
+    }
+
+    fn has_room(&self, class: usize) -> bool {
+        let own = self.classes[class].in_flight;
+        let is_within_reserve = own.requests <= self.limit.requests / RESERVE_DIVISOR
+            && own.bytes <= self.limit.bytes / RESERVE_DIVISOR;
+
+        let counted = &self.classes[..=class];
+        let with_smaller = Load {
+            requests: counted.iter().map(|it| it.in_flight.requests).sum(),
+            bytes: counted.iter().map(|it| it.in_flight.bytes).sum(),
+        };
+        is_within_reserve || with_smaller.is_below(self.limit)
+    }
+}

@@ -1,0 +1,178 @@
+//! Overload of a healthy cluster: the table of `testkit::load`, for `Routed`.
+
+use std::time::Duration;
+
+use raft_core::{Command, Index, Raft};
+use replica::{
+    ChangeReply, ClusterChange, Config, Event, EventOf, Machine, Message, MessageOf, Plan, Refusal,
+    Request, Routed,
+};
+use serde::{Deserialize, Serialize};
+use testkit::links::SendQueue;
+use testkit::load::table::{self, Excess, Row};
+use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
+use transport::{Bytes, FinalEvent, NodeId, RequestId, Time};
+
+/// Counts its writes, and replies with as many bytes as each asks for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Counter {
+    writes: u64,
+    padding: Padding,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub(crate) enum Op {
+    Write {
+        value: Bytes,
+        reply_bytes: usize,
+    },
+    Read(usize),
+    /// The state, in a snapshot.
+    Restore(u64),
+    Remove(NodeId),
+    Transfer(NodeId),
+}
+
+impl Command for Op {
+    fn weight_bytes(&self) -> usize {
+        8 + if let Self::Write { value, .. } = self { value.len() } else { 0 }
+    }
+}
+
+/// Zeros, which equal requests or replies share.
+#[derive(Clone, Debug, Default)]
+struct Padding(Bytes);
+
+impl Padding {
+    fn of(&mut self, bytes: usize) -> Bytes {
+        if self.0.len() != bytes {
+            self.0 = vec![0; bytes].into();
+        }
+        self.0.clone()
+    }
+}
+
+/// The reply to a rejected cluster change.
+const REJECTED: &[u8] = b"rejected";
+
+impl Machine for Counter {
+    type Request = Op;
+    type Command = Op;
+    type Reply = Bytes;
+
+    fn plan(&self, op: &Op, _: Time, _: &Raft<Op>) -> Plan<Self> {
+        if matches!(op, Op::Read(_)) { Plan::Read } else { Plan::Write(op.clone()) }
+    }
+
+    fn apply(&mut self, _: Index, op: &Op) -> Option<Bytes> {
+        match *op {
+            Op::Write { reply_bytes, .. } => {
+                self.writes += 1;
+                return Some(self.padding.of(reply_bytes));
+            }
+            Op::Restore(writes) => self.writes = writes,
+            Op::Read(_) | Op::Remove(_) | Op::Transfer(_) => {}
+        }
+        Some(Bytes::default())
+    }
+
+    fn read(&self, op: &Op) -> Bytes {
+        if let Op::Read(bytes) = *op { vec![0; bytes].into() } else { Bytes::default() }
+    }
+
+    fn snapshot(&self) -> Vec<Op> {
+        vec![Op::Restore(self.writes)]
+    }
+
+    fn clear(&mut self) {
+        self.writes = 0;
+    }
+
+    fn cluster_change(&self, op: &Op) -> Option<(ClusterChange, ChangeReply<Self>)> {
+        let change = match *op {
+            Op::Remove(node) => ClusterChange::Remove(node),
+            Op::Transfer(node) => ClusterChange::Transfer(Some(node)),
+            Op::Write { .. } | Op::Read(_) | Op::Restore(_) => return None,
+        };
+        Some((change, |result| result.map_or(REJECTED.into(), |()| Bytes::default())))
+    }
+}
+
+/// `Routed` with its default settings.
+#[derive(Default)]
+pub(crate) struct Counters(Padding);
+
+impl Subject for Counters {
+    type Node = Routed<Counter>;
+
+    const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+    const SEND_QUEUE: SendQueue<MessageOf<Counter>> =
+        SendQueue { is_bulk: Message::is_bulk, is_response: Message::is_response };
+
+    fn config(&self, id: NodeId, voters: &[NodeId], election_timeout: Duration) -> Config<Counter> {
+        let raft = raft_core::Config::new(id, voters.iter().copied()).unwrap();
+        let raft = raft.election_timeout(election_timeout).unwrap().allow_membership_changes();
+        Config::new(raft, Counter::default())
+    }
+
+    fn request(&mut self, id: RequestId, work: Work) -> Request<Op> {
+        let ask = match work {
+            Work::Write { bytes, reply_bytes } => {
+                Op::Write { value: self.0.of(bytes), reply_bytes }
+            }
+            Work::Read { reply_bytes } => Op::Read(reply_bytes),
+            Work::Remove(node) => Op::Remove(node),
+            Work::Transfer(node) => Op::Transfer(node),
+        };
+        Request { id, ask }
+    }
+
+    fn outcome(event: EventOf<Counter>) -> Option<(RequestId, Outcome)> {
+        let outcome = match &event {
+            Event::Done { reply, .. } if **reply != *REJECTED => Outcome::Done,
+            Event::Refused { refusal: Refusal::Raft(raft_core::Refusal::Overloaded), .. } => {
+                Outcome::Overloaded
+            }
+            _ => Outcome::Failed,
+        };
+        Some((event.ends()?, outcome))
+    }
+
+    fn view(node: &Routed<Counter>) -> View {
+        let raft = node.raft();
+        View { term: raft.term().0, leader: raft.leader(), writes: node.machine().writes }
+    }
+}
+
+// Bronson et al., "Metastable Failures in Distributed Systems" (HotOS 2021): a backlog that is
+// executed for clients that have left sustains itself.
+#[test]
+fn goodput_survives_overload_and_recovers() {
+    let row = Row { hardware: Hardware::lan(3, 100), bytes: 400_000, entry: Entry::All };
+    let figures = row.run::<Counters>(Excess::Percent(200));
+    assert!(figures.passes(Counters::REQUEST_TIMEOUT), "{figures}");
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_at_twice_the_capacity() {
+    table::assert_survives::<Counters>(Excess::Percent(200));
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_at_ten_times_the_capacity() {
+    table::assert_survives::<Counters>(Excess::Percent(1_000));
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_after_burst() {
+    table::assert_survives::<Counters>(Excess::Burst);
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_of_administration_under_load() {
+    table::assert_administration_finishes::<Counters>();
+}
