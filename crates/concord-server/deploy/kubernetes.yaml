@@ -128,8 +128,9 @@ spec:
             failureThreshold: 12
           resources:
             # CONCORD_MEMORY_MAX limits only the keys. Four times as much covers a leader with two slow followers.
-            requests: { cpu: 500m, memory: 1Gi }
-            limits: { memory: 1Gi }
+            # The replies for stalled followers can take another 512 MiB.
+            requests: { cpu: 500m, memory: 1536Mi }
+            limits: { memory: 1536Mi }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

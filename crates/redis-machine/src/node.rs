@@ -170,7 +170,7 @@ pub enum Refusal {
     /// No leader accepted it before the timeout.
     #[error("no leader took the request in time")]
     NoLeader,
-    /// Too many requests are open.
+    /// Too many requests are open, or it has waited too long behind others.
     #[error("too many requests wait")]
     Overloaded,
     /// It does not fit into a log entry or a message between nodes. A retry fails too.
@@ -179,6 +179,9 @@ pub enum Refusal {
     /// This node has [diverged](Node::is_diverged). Another node can serve the request.
     #[error("the state of this node differs from that of the majority")]
     Diverged,
+    /// There is a leader, but it did not execute the request before the timeout.
+    #[error("the request was not executed in time")]
+    TimedOut,
 }
 
 impl From<Request> for replica::Request<Ask> {
@@ -220,9 +223,10 @@ impl From<replica::Event<Ask, Bytes>> for Event {
     fn from(event: replica::Event<Ask, Bytes>) -> Self {
         match event {
             replica::Event::Done { id, reply } => Self::Done { id, replies: reply },
-            replica::Event::Refused { request, refusal, .. } => {
+            replica::Event::Refused { request, refusal, leader } => {
                 use raft_core::Refusal::{Stopped, TooLarge};
                 let refusal = match refusal {
+                    replica::Refusal::TimedOut if leader.is_some() => Refusal::TimedOut,
                     replica::Refusal::TimedOut | replica::Refusal::Raft(Stopped) => {
                         Refusal::NoLeader
                     }
@@ -263,6 +267,13 @@ impl Node {
     #[must_use]
     pub fn open_len(&self) -> usize {
         self.routed.open_len()
+    }
+
+    /// Returns the number of open requests that wait for room in the
+    /// [window](NodeConfig::window_bytes).
+    #[must_use]
+    pub const fn queued_len(&self) -> usize {
+        self.routed.queued_len()
     }
 
     /// Returns whether the node can serve requests. The result does not cover disk errors or

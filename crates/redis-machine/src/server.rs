@@ -9,7 +9,7 @@
 //! 2. `pipeline` and `pause`: batching of a connection's commands.
 //! 3. `commands`: the handlers of the commands that a node executes locally.
 //! 4. `shared` and its parts: the state that all connections share.
-//! 5. `connection`, `parser` and `socket`: the state of one connection.
+//! 5. `connection`, `output_limit`, `parser` and `socket`: the state of one connection.
 
 mod addresses;
 mod arguments;
@@ -26,6 +26,7 @@ mod liveness;
 mod mailbox;
 mod monitor;
 mod node_handle;
+mod output_limit;
 mod parser;
 mod pause;
 mod pipeline;
@@ -150,11 +151,12 @@ impl Server {
             own if own == config.node.id() => runtime.advertise(peer.peer()),
             id => runtime.peer_by_name(id, peer.peer()),
         });
-        let runtime = Runtime::start_with_bulk(
+        let runtime = Runtime::start_with_responses(
             runtime.rewrite_lost_log(),
-            &config.node,
+            &config.node.clone().fetching_parts(),
             writer,
             crate::Message::is_bulk,
+            crate::Message::is_response,
         )?;
         let runtime = Arc::new(runtime);
 

@@ -18,6 +18,8 @@ pub(super) struct Options {
     pub(super) version_max: u32,
     pub(super) layout: Layout,
     pub(super) comparison_interval: Option<Duration>,
+    /// Whether the peers are servers, which fetch a long reply in parts.
+    pub(super) peers_fetch_parts: bool,
 }
 
 impl Options {
@@ -26,6 +28,7 @@ impl Options {
         version_max: NEWEST,
         layout: Layout::STANDARD,
         comparison_interval: Some(Duration::from_secs(60)),
+        peers_fetch_parts: false,
     };
 }
 
@@ -70,6 +73,18 @@ impl NodeConfig {
     #[must_use]
     pub fn requests_max(self, requests_max: usize) -> Self {
         Self(self.0.requests_max(requests_max), self.1, self.2)
+    }
+
+    /// Sets [`replica::Config::window_bytes`]: how much is in flight before further requests wait.
+    #[must_use]
+    pub fn window_bytes(self, bytes: usize) -> Self {
+        Self(self.0.window_bytes(bytes), self.1, self.2)
+    }
+
+    #[cfg(feature = "server")]
+    pub(crate) const fn fetching_parts(mut self) -> Self {
+        self.2.peers_fetch_parts = true;
+        self
     }
 
     #[cfg(feature = "server")]

@@ -1,5 +1,6 @@
 //! Oversized replies: the leader stores a reply that does not fit into one message, and the
-//! forwarding node fetches it in parts.
+//! forwarding node fetches it in parts. Between servers, so it does with a write's reply that would
+//! keep heartbeats off the link for long.
 //!
 //! | step | message |
 //! |---|---|
@@ -17,11 +18,15 @@ use transport::{Bytes, Time};
 use crate::Calls;
 
 /// The largest reply that is forwarded whole: the message limit of 16 MiB, minus overhead.
-const FORWARDED_BYTES_MAX: usize = (16 << 20) - 1_024;
+pub(super) const FORWARDED_BYTES_MAX: usize = (16 << 20) - 1_024;
+/// The same between servers, for a reply that the forwarding node cannot compute itself.
+pub(super) const SERVER_FORWARDED_BYTES_MAX: usize = 2 << 20;
 /// The size of a part. It is limited because other messages queue behind it.
-const PART_BYTES: usize = 4 << 20;
+const PART_BYTES: usize = 1 << 20;
 /// Older replies are dropped when the total size exceeds this limit. The latest is always kept.
 const KEPT_BYTES_MAX: usize = 1 << 30;
+/// The same for the replies that would fit into a message: 256 MiB of values, and their framing.
+const KEPT_SHORTER_BYTES_MAX: usize = 257 << 20;
 /// How long an unfetched reply is kept, not counting long steps of either node.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -58,15 +63,16 @@ impl LongReplies {
         }
     }
 
-    /// Returns the reply if it fits into a message. Otherwise stores it and returns `count` errors,
+    /// Returns the reply if it has at most `bytes_max`. Otherwise stores it and returns `count` errors,
     /// one per expected reply, which a node that cannot fetch parts sends to its client.
     pub(super) fn pass_on(
         &mut self,
         reply: Bytes,
+        bytes_max: usize,
         node: u32,
         count: impl FnOnce() -> usize,
     ) -> Bytes {
-        if reply.len() <= FORWARDED_BYTES_MAX {
+        if reply.len() <= bytes_max {
             return reply;
         }
 
@@ -74,19 +80,29 @@ impl LongReplies {
         let (len, started_at) = (reply.len(), self.started_at.as_nanos());
         let name = format!("{node}-{started_at}-{}", self.count);
         let error = format!(
-            "{LONG_REPLY}{len} bytes (PART {name}), and members pass on {FORWARDED_BYTES_MAX}: ask the leader\r\n"
+            "{LONG_REPLY}{len} bytes (PART {name}), and members pass on {bytes_max}: ask the leader\r\n"
         );
         self.kept.push_back(StoredReply { name, reply, last_access: self.now });
-
-        let mut bytes = 0;
-        let mut is_kept = |kept: &StoredReply| {
-            bytes += kept.reply.len();
-            bytes <= KEPT_BYTES_MAX
-        };
-        let kept = self.kept.iter().rev().take_while(|kept| is_kept(kept)).count().max(1);
-        self.kept.drain(..self.kept.len() - kept);
+        self.drop_oldest(KEPT_SHORTER_BYTES_MAX, |len| len <= FORWARDED_BYTES_MAX);
+        self.drop_oldest(KEPT_BYTES_MAX, |_| true);
 
         error.repeat(count()).as_str().into()
+    }
+
+    /// Drops the oldest of the replies whose size is `selected`, until they have at most `bytes_max`
+    /// in total. The latest reply stays.
+    fn drop_oldest(&mut self, bytes_max: usize, selected: impl Fn(usize) -> bool) {
+        let sizes = self.kept.iter().map(|kept| kept.reply.len());
+        let mut total: usize = sizes.filter(|&len| selected(len)).sum();
+        let mut later = self.kept.len();
+        self.kept.retain(|StoredReply { reply, .. }| {
+            later -= 1;
+            let is_dropped = total > bytes_max && later > 0 && selected(reply.len());
+            if is_dropped {
+                total -= reply.len();
+            }
+            !is_dropped
+        });
     }
 
     /// Returns the response to `PART`.
@@ -116,7 +132,6 @@ impl LongReplies {
 }
 
 /// An oversized reply that the forwarding node is fetching in parts.
-#[cfg(feature = "server")]
 #[derive(Debug)]
 pub(crate) struct LongReply {
     /// The error that replaces the reply if it cannot be fetched.
@@ -126,7 +141,6 @@ pub(crate) struct LongReply {
     bytes: Vec<u8>,
 }
 
-#[cfg(feature = "server")]
 impl LongReply {
     /// Parses the error that announces an oversized reply. Returns `None` for any other replies.
     pub(crate) fn announced(replies: &[u8]) -> Option<Self> {
@@ -175,7 +189,7 @@ impl LongReply {
     }
 }
 
-#[cfg(all(test, feature = "server"))]
+#[cfg(test)]
 mod tests {
     use transport::environment::Seeded;
     use transport::{Context, Effects, Input, NodeId, Process, Recover};
@@ -203,10 +217,14 @@ mod tests {
     fn oversized_reply_is_fetched_in_parts() {
         let mut leader = LongReplies::default();
         let short = reply(FORWARDED_BYTES_MAX);
-        assert_eq!(leader.pass_on(short.clone(), 1, || 1).as_ptr(), short.as_ptr());
+        assert_eq!(
+            leader.pass_on(short.clone(), FORWARDED_BYTES_MAX, 1, || 1).as_ptr(),
+            short.as_ptr()
+        );
 
-        let long = [reply(FORWARDED_BYTES_MAX + 1), reply(5 * PART_BYTES)];
-        let announced = long.clone().map(|reply| leader.pass_on(reply, 1, || 3));
+        let long = [reply(FORWARDED_BYTES_MAX + 1), reply(20 * PART_BYTES)];
+        let announced =
+            long.clone().map(|reply| leader.pass_on(reply, FORWARDED_BYTES_MAX, 1, || 3));
         for (reply, announced) in long.iter().zip(&announced).rev() {
             assert!(announced.len() < FORWARDED_BYTES_MAX);
             assert_eq!(fetch(&mut leader, announced).as_deref(), Some(&**reply));
@@ -218,7 +236,8 @@ mod tests {
     #[test]
     fn stored_replies_are_limited_by_age_and_size() {
         let mut leader = LongReplies::default();
-        let announced = leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
+        let announced =
+            leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), FORWARDED_BYTES_MAX, 1, || 1);
         leader.advance(None, Time::from_millis(11_999), Duration::from_secs(1));
         assert_eq!(leader.kept.len(), 1);
         leader.advance(None, Time::from_millis(12_000), Duration::from_secs(1));
@@ -226,21 +245,73 @@ mod tests {
 
         // The clones share one allocation.
         let long = reply(FORWARDED_BYTES_MAX + 1);
-        (0..100).for_each(|_| drop(leader.pass_on(long.clone(), 1, || 1)));
+        (0..100).for_each(|_| drop(leader.pass_on(long.clone(), FORWARDED_BYTES_MAX, 1, || 1)));
         assert_eq!(leader.kept.len(), KEPT_BYTES_MAX / long.len());
+
+        let mut leader = LongReplies::default();
+        let shorter = reply(4 << 20);
+        for _ in 0..100 {
+            leader.pass_on(shorter.clone(), SERVER_FORWARDED_BYTES_MAX, 1, || 1);
+        }
+        assert_eq!(leader.kept.len(), 64);
     }
 
     #[test]
     fn unfetched_reply_expires_on_idle_node() {
         let raft = raft_core::Config::new(NodeId(1), [NodeId(1)]).unwrap();
         let mut node = Node::recover(&NodeConfig::new(raft), vec![]).unwrap();
-        node.routed.machine().long.borrow_mut().pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
+        node.routed.machine().long.borrow_mut().pass_on(
+            reply(FORWARDED_BYTES_MAX + 1),
+            FORWARDED_BYTES_MAX,
+            1,
+            || 1,
+        );
         for (now_ms, kept) in [(9_999, 1), (10_000, 0)] {
             let (mut choices, mut effects) = (Seeded::new(1), Effects::new());
             let now = Time::from_millis(now_ms);
             node.step(Input::Wake, &mut Context::new(now, now, &mut choices, &mut effects));
             assert_eq!(node.routed.machine().long.borrow().kept.len(), kept);
         }
+    }
+
+    #[cfg(feature = "server")]
+    #[test]
+    fn long_element_returns_after_its_client_has_left() {
+        use crate::{Event, Request};
+        use transport::RequestId;
+
+        let ids @ [leader, follower] = [NodeId(1), NodeId(2)];
+        let config =
+            |id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()).fetching_parts();
+        let mut cluster = transport::cluster::Cluster::<Node>::new(ids, config).start().unwrap();
+        cluster.wake(leader).unwrap();
+        cluster.run(Duration::from_secs(2)).unwrap();
+        let mut call = |node, request: Request| {
+            let id = request.id;
+            cluster.request(node, request).unwrap();
+            cluster.run(Duration::from_millis(100)).unwrap();
+            cluster.take_events(node).into_iter().find_map(|event| match event {
+                Event::Done { id: done, replies } if done == id => Some(replies),
+                _ => None,
+            })
+        };
+        let write = |words: &[&str]| Request {
+            id: RequestId(1),
+            calls: Calls::new([words]),
+            is_read: false,
+        };
+
+        let job = "x".repeat(3 << 20);
+        call(leader, write(&["RPUSH", "jobs", &job]));
+        let pop = Calls::new([&["BLPOP", "jobs", "0"][..]]);
+        let popped = call(follower, Request::blocking(RequestId(2), &pop, None)).unwrap();
+        assert!(popped.ends_with(format!("\n{job}\r\n").as_bytes()));
+
+        call(follower, Request::abandon(RequestId(2)));
+        assert_eq!(call(leader, write(&["LLEN", "jobs"])), Some(":1\r\n".into()));
+
+        let announced = call(follower, write(&["LPOP", "jobs"])).unwrap();
+        assert!(LongReply::announced(&announced).is_some(), "a server fetches this in parts");
     }
 
     #[test]
@@ -251,7 +322,8 @@ mod tests {
         assert_eq!(long.error(), &text[1..]);
 
         let mut leader = LongReplies::default();
-        let announced = leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), 1, || 1);
+        let announced =
+            leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), FORWARDED_BYTES_MAX, 1, || 1);
         let error = LongReply::announced(&announced).unwrap().error;
         assert!(error.ends_with(" bytes, and members pass on 16776192: ask the leader"), "{error}");
         assert!(LongReply::announced(b"-ERR another error\r\n").is_none());

@@ -17,7 +17,7 @@ use super::compaction::Compaction;
 use super::comparison::{COMPARE, Progress, Scan};
 use super::config::Options;
 use super::eviction::AccessTimes;
-use super::long_replies::LongReplies;
+use super::long_replies::{FORWARDED_BYTES_MAX, LongReplies, SERVER_FORWARDED_BYTES_MAX};
 use crate::phrases::NOT_LOGGED;
 use crate::{
     Calls, CallsBuilder, Command, CommandSpec, Eviction, Machine, News, Snapshot, find_command,
@@ -53,6 +53,9 @@ const CLOCK_LEAD_MAX_MS: i64 = 50;
 
 /// The maximum amount by which a TTL is overstated, or an idle time understated.
 const TTL_ERROR_MS: u64 = 10;
+
+/// How many bytes of a read decide which replies it is expected to resemble.
+const REPLY_GROUP_BYTES: usize = 48;
 
 /// The commands that report a remaining time, and those that report an elapsed time.
 const TTL_COMMANDS: [&str; 2] = ["TTL", "PTTL"];
@@ -115,6 +118,8 @@ pub(super) struct Service {
     /// The limit under which this leader last deferred eviction, and the bytes that it deferred.
     backlog: Cell<(Memory, usize)>,
     pub(super) long: RefCell<LongReplies>,
+    /// Whether the latest reply was that of a read, and not of a log entry.
+    has_just_read: Cell<bool>,
     pub(super) progress: RefCell<Progress>,
 }
 
@@ -372,6 +377,7 @@ impl replica::Machine for Service {
     }
 
     fn apply(&mut self, index: Index, command: &Command) -> Option<Bytes> {
+        self.has_just_read.set(false);
         self.replies.clear();
         self.replies.shrink_to(1 << 20);
         let mut replies = std::mem::take(&mut self.replies);
@@ -385,6 +391,7 @@ impl replica::Machine for Service {
     }
 
     fn read(&self, ask: &Ask) -> Bytes {
+        self.has_just_read.set(true);
         let mut replies = Vec::new();
         if self.limit().eviction.is_lru() {
             self.uses.borrow_mut().record(ask.calls.iter());
@@ -394,7 +401,26 @@ impl replica::Machine for Service {
     }
 
     fn pass_on(&self, ask: &Ask, reply: Bytes) -> Bytes {
-        self.long.borrow_mut().pass_on(reply, self.node, || ask.calls.replies_len())
+        // `replica` lets the follower serve a long read itself, which survives a leader change.
+        let is_repeated = ask.is_read && self.has_just_read.get();
+        let bytes_max = if self.options.peers_fetch_parts && !is_repeated {
+            SERVER_FORWARDED_BYTES_MAX
+        } else {
+            FORWARDED_BYTES_MAX
+        };
+        self.long.borrow_mut().pass_on(reply, bytes_max, self.node, || ask.calls.replies_len())
+    }
+
+    fn is_follow_up(ask: &Ask) -> bool {
+        matches!(ask.calls.first_name(), Some(b"PART" | b"RETURN"))
+    }
+
+    /// A hash of the first bytes of a read, which usually contain its command and its key. A write
+    /// may begin with a random value, so that only its size counts.
+    fn reply_group(ask: &Ask) -> u64 {
+        let bytes = if ask.is_read { &ask.calls.bytes()[..] } else { &[] };
+        let mix = |hash: u64, byte: &u8| hash.wrapping_mul(31).wrapping_add(u64::from(*byte));
+        bytes.iter().take(REPLY_GROUP_BYTES).fold(0, mix)
     }
 
     fn is_read(ask: &Ask) -> bool {

@@ -17,6 +17,7 @@ use std::time::Instant;
 
 use transport::NodeId;
 
+use super::output_limit::OutputLimit;
 use super::parser::Parser;
 use super::socket::Socket;
 use super::subscriptions::{Kind, Subscriptions};
@@ -42,6 +43,7 @@ pub(super) struct Connection {
     pub(super) parser: Parser,
     pub(super) output: Vec<u8>,
     written: usize,
+    pub(super) output_limit: OutputLimit,
     pub(super) stage: Stage,
     pub(super) protocol: u8,
     pub(super) is_authenticated: bool,
@@ -216,6 +218,7 @@ impl Connection {
             parser: Parser::default(),
             output: Vec::new(),
             written: 0,
+            output_limit: OutputLimit::default(),
             stage: Stage::Ready,
             protocol: 2,
             is_authenticated,
@@ -346,6 +349,8 @@ impl Connection {
                 Err(error) => return Err(error),
             }
         }
+
+        self.output_limit.note_read(self.unread_len());
 
         // A slow client may never catch up, so also free written bytes while output is pending.
         if self.written == self.output.len()

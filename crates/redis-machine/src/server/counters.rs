@@ -30,6 +30,12 @@ pub(super) enum Failure {
     Diverged,
 }
 
+/// The replies to a command that has timed out under a leader that is still there. They count as
+/// [`Failure::Overloaded`] and [`Failure::Unknown`].
+pub(super) const TIMED_OUT: &str = "TRYAGAIN The command timed out, and it was not executed";
+pub(super) const TIMED_OUT_UNKNOWN: &str =
+    "UNKNOWN The command timed out: it may have been executed, or may be yet";
+
 impl Failure {
     pub(super) const ALL: [Self; 7] = [
         Self::NoLeader,

@@ -54,6 +54,10 @@ struct EventLoop {
     reserve: Reserve,
     /// When to close the connections that wait for the cluster, unless a leader is known by then.
     cut_off_at: Option<Instant>,
+    /// When the node last reported another leader, or none.
+    leader_changed_at: Option<Instant>,
+    /// When the first subscriber may have been above its soft output limit for too long.
+    subscribers_due: Option<Instant>,
     /// Connections whose state was changed from outside, and that must be advanced.
     woken: Vec<usize>,
     /// Connections that have yielded before their socket was drained, and so get no further event.
@@ -76,6 +80,8 @@ impl EventLoop {
             relays: Relays::default(),
             reserve: Reserve::default(),
             cut_off_at: None,
+            leader_changed_at: None,
+            subscribers_due: None,
             woken: Vec::new(),
             unread: BTreeSet::new(),
             unsent: VecDeque::new(),
@@ -110,7 +116,10 @@ impl EventLoop {
             .chain(self.shared.addresses.next_announcement(&self.shared.settings.members))
             .chain(self.shared.busy_until.get());
         let due = due.chain(self.relays.due()).chain(self.reserve.due()).chain(self.cut_off_at);
-        let due = due.min().map(|due| due.saturating_duration_since(Instant::now()));
+        let due = due
+            .chain(self.subscribers_due)
+            .min()
+            .map(|due| due.saturating_duration_since(Instant::now()));
         retry.into_iter().chain(due).min()
     }
 
@@ -127,6 +136,9 @@ impl EventLoop {
         }
         self.expire_relays(now);
         self.end_probations(now);
+        if self.subscribers_due.take_if(|due| *due <= now).is_some() {
+            self.limit_subscribers(now);
+        }
 
         if self.cut_off_at.take_if(|slot| *slot <= now).is_some() {
             // These clients send no commands, so no error reply would make them try another node.

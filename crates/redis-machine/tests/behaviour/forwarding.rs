@@ -130,6 +130,29 @@ fn request_without_leader_is_rejected() {
 }
 
 #[test]
+fn timeout_does_not_blame_present_leader() {
+    let mut cluster = cluster();
+    let node = follower(&cluster);
+    cluster.request(node, request(1, &["GET", "n"])).unwrap();
+    cluster.wire.clear();
+    cluster.run(Duration::from_secs(5)).unwrap();
+    let refused = Event::Refused { id: RequestId(1), refusal: Refusal::TimedOut };
+    assert_eq!(response(&mut cluster, node, 1), Some(refused));
+}
+
+#[test]
+fn node_without_server_forwards_long_reply_whole() {
+    let mut cluster = cluster();
+    let node = follower(&cluster);
+    let job = "x".repeat(3 << 20);
+    cluster.request(node, request(1, &["RPUSH", "jobs", &job])).unwrap();
+    cluster.settle().unwrap();
+    cluster.request(node, request(2, &["LPOP", "jobs"])).unwrap();
+    cluster.settle().unwrap();
+    assert!(replies(response(&mut cluster, node, 2)) == format!("${}\r\n{job}\r\n", job.len()));
+}
+
+#[test]
 fn keys_expire_without_a_request() {
     let mut cluster = cluster();
     let node = follower(&cluster);

@@ -141,6 +141,8 @@ fn stalled_subscriber_is_disconnected() {
         std::thread::sleep(Duration::from_millis(1));
     }
 
+    assert!(count >= 31, "a burst of {count} MiB is within the limit of Redis");
+
     let warnings = node.server.warnings();
     assert!(
         warnings.iter().any(|it| it.to_string().starts_with("a subscriber at 127.")),

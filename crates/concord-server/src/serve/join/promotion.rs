@@ -4,6 +4,7 @@ use std::io;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
+use redis_machine::phrases::NOT_EXECUTED;
 use runtime::{DataDirectory, StoppedLog};
 
 use super::Saved;
@@ -143,7 +144,9 @@ fn request(client: &mut Client, args: &[&str]) -> Result<(), Failure> {
         if code == Some(Code::Generic) && !is_transient(&error) {
             return Err(Failure::Rejected(error));
         }
-        if code != Some(Code::TryAgain) || attempts == ATTEMPTS_MAX {
+        // A command that has timed out has waited long enough to be logged.
+        let is_pending = code == Some(Code::TryAgain) && !error.to_string().contains(NOT_EXECUTED);
+        if !is_pending || attempts == ATTEMPTS_MAX {
             return Err(Failure::Unavailable(error));
         }
         attempts += 1;

@@ -13,14 +13,12 @@ use crate::phrases::{NOT_LOGGED, NOT_READING, is_error};
 use crate::server::channels;
 use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
-use crate::server::counters::Failure;
+use crate::server::counters::{Failure, TIMED_OUT, TIMED_OUT_UNKNOWN};
+use crate::server::output_limit::SOFT_BYTES_MAX;
 use crate::server::subscribers;
 use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
 use crate::{Event, News, Refusal};
-
-/// A subscriber with more pending output than this is disconnected.
-const SUBSCRIBER_BYTES_MAX: usize = 8 << 20;
 
 impl EventLoop {
     /// Handles an event of the node. Returns the slot of the connection whose request it completes,
@@ -31,6 +29,7 @@ impl EventLoop {
             return None;
         }
 
+        let has_timed_out = matches!(event, Event::Refused { refusal: Refusal::TimedOut, .. });
         let (id, outcome) = match event {
             Event::Done { id: ANNOUNCEMENT, .. } => {
                 self.shared.liveness.count_round(Instant::now());
@@ -40,7 +39,9 @@ impl EventLoop {
             Event::Relayed { node, calls } => return self.on_relayed(node, &calls),
             Event::Done { id, replies } => (id, Ok(replies)),
             Event::Refused { id, refusal: Refusal::NoLeader } => (id, Err(Failure::NoLeader)),
-            Event::Refused { id, refusal: Refusal::Overloaded } => (id, Err(Failure::Overloaded)),
+            Event::Refused { id, refusal: Refusal::Overloaded | Refusal::TimedOut } => {
+                (id, Err(Failure::Overloaded))
+            }
             Event::Refused { id, refusal: Refusal::TooLarge } => (id, Err(Failure::TooLarge)),
             Event::Refused { id, refusal: Refusal::Diverged } => (id, Err(Failure::Diverged)),
             Event::Unknown { id } => (id, Err(Failure::Unknown)),
@@ -109,9 +110,18 @@ impl EventLoop {
                 let text = format!("{}{}", Failure::NoLeader.text(), self.shared.missing());
                 self.refuse(slot, Failure::NoLeader, Some(&text));
             }
-            Err(failure) => self.refuse(slot, failure, None),
+            Err(Failure::Unknown) if self.has_kept_leader(slot) => {
+                self.refuse(slot, Failure::Unknown, Some(TIMED_OUT_UNKNOWN));
+            }
+            Err(failure) => self.refuse(slot, failure, has_timed_out.then_some(TIMED_OUT)),
         }
         Some(slot)
+    }
+
+    /// Whether this node has had the same leader since the command of a connection began.
+    fn has_kept_leader(&self, slot: usize) -> bool {
+        let began = self.connections[slot].as_ref().map(|connection| connection.activity.last);
+        self.shared.leader.is_some() && self.leader_changed_at < began
     }
 
     /// Whether a connection waits for `CONFIG`, which has a reply under any cluster version.
@@ -240,6 +250,7 @@ impl EventLoop {
     /// Handles a change or loss of the leader.
     fn on_leader_change(&mut self, leader: Option<NodeId>) {
         self.shared.leader = leader;
+        self.leader_changed_at = Some(Instant::now());
         let cut_off_at = self.cut_off_at.unwrap_or_else(|| Instant::now() + LEADERLESS_MAX);
         self.cut_off_at = leader.is_none().then_some(cut_off_at);
 
@@ -262,18 +273,39 @@ impl EventLoop {
             let Some(slot) = self.slot_of(id) else { continue };
             let Some(connection) = &mut self.connections[slot] else { continue };
             channels::write(kind, &name, news, &mut connection.replies());
-            if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
+            if connection.unread_len() > SOFT_BYTES_MAX {
                 // Flush before enforcing the limit. Stop waiting for peers to acknowledge the
                 // subscriber counts, so that an unresponsive peer cannot cause a disconnect.
                 connection.awaits_report = false;
                 let _ = connection.write();
-            }
-            if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
-                connection.stage = Stage::Lost;
-                let client = connection.peer_address().ok();
-                self.shared.mailbox.warn(Warning::Subscriber { client });
+                self.limit_subscriber(slot, Instant::now());
             }
             self.woken.push(slot);
+        }
+    }
+
+    /// Disconnects a subscriber that has exceeded its output limit, or schedules the next check.
+    fn limit_subscriber(&mut self, slot: usize, now: Instant) {
+        let Some(connection) = &mut self.connections[slot] else { return };
+        let unread_bytes = connection.unread_len();
+        let Some(due) = connection.output_limit.exceeded_at(unread_bytes, now) else { return };
+
+        if now < due {
+            self.subscribers_due = Some(self.subscribers_due.map_or(due, |other| other.min(due)));
+        } else if !matches!(connection.stage, Stage::Lost) {
+            connection.stage = Stage::Lost;
+            let client = connection.peer_address().ok();
+            self.shared.mailbox.warn(Warning::Subscriber { client });
+            self.woken.push(slot);
+        }
+    }
+
+    /// Checks the subscribers above the soft limit, which may receive no further message.
+    pub(super) fn limit_subscribers(&mut self, now: Instant) {
+        for slot in 0..self.connections.len() {
+            if self.connections[slot].as_ref().is_some_and(|it| it.output_limit.is_running()) {
+                self.limit_subscriber(slot, now);
+            }
         }
     }
 
