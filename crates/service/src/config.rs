@@ -158,7 +158,8 @@ impl Config {
     ///
     /// Time that the cluster spends in slow commands does not count, up to twice the
     /// [`step_limit`](Self::step_limit). The node's own requests, such as opening its session, do
-    /// not depend on this setting.
+    /// not depend on this setting. Under [overload](crate::docs::operations#overload), a write that
+    /// has started may finish later.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.limits.timeout = timeout;
         self

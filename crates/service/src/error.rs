@@ -47,7 +47,8 @@ pub enum Reason {
     /// This node has not been added yet, or was removed.
     #[error("this node is not a member of the cluster")]
     NotMember,
-    /// The node has reached its limit of open requests or bytes.
+    /// The node has reached its limit of open requests or bytes, or the write has waited too long
+    /// behind others.
     #[error("too many requests are open")]
     Overloaded,
     /// The disk has no room for the next segment of the write-ahead log.

@@ -111,6 +111,11 @@ impl Server {
         self.replica.raft()
     }
 
+    #[cfg(feature = "simulate")]
+    pub(crate) const fn queued_len(&self) -> usize {
+        self.replica.queued_len()
+    }
+
     const fn id(&self) -> NodeId {
         self.settings.raft.id()
     }
@@ -125,6 +130,9 @@ impl Server {
             match effect {
                 Effect::Emit { event, after } => {
                     if let Some(id) = event.ends() {
+                        if is_overloaded(&event) && self.reject_unexecuted(id.0, after, cx) {
+                            continue;
+                        }
                         let outcome = match event.outcome() {
                             Some(RequestOutcome::Done(outcome)) => Some(outcome),
                             _ => None,
@@ -196,6 +204,12 @@ impl Server {
             self.begin_internal(Call::Propose(Action::Forget(node)), cx);
         }
     }
+}
+
+/// Whether `replica` has rejected an attempt under overload, so that no copy of it was executed.
+const fn is_overloaded(event: &replica::EventOf<StateMachine>) -> bool {
+    use raft_core::Refusal::Overloaded;
+    matches!(event, replica::Event::Refused { refusal: replica::Refusal::Raft(Overloaded), .. })
 }
 
 impl Process for Server {
@@ -366,6 +380,9 @@ impl Recover for Server {
             .snapshots(settings.limits.snapshot_entries, log_bytes)
             .wait_for_initial_members()
             .track_health();
+        if let Some(bytes) = settings.limits.window_bytes {
+            config = config.window_bytes(bytes);
+        }
         if settings.limits.stays_learner {
             config = config.stay_learner();
         }

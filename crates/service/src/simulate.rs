@@ -19,6 +19,7 @@ mod late_view;
 mod life_cycle;
 mod load;
 mod operator;
+mod overload;
 mod probes;
 mod progress;
 mod report;

@@ -66,6 +66,17 @@ pub(crate) fn run(
     Ok(reports)
 }
 
+/// The required situation that a campaign of at least one block of seeds has not reached.
+pub(crate) fn missing_situation(reports: &[Report]) -> Option<&'static str> {
+    let total = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>();
+    let situations = [
+        ("a request that waits for room", total(|report| report.steps_with_queue)),
+        ("a rejection under overload", total(|report| report.overload_rejections)),
+    ];
+    let missing = situations.into_iter().find(|(_, count)| *count == 0);
+    missing.filter(|_| total(|report| report.seeds) >= BLOCK_SEEDS).map(|(name, _)| name)
+}
+
 fn run_block(
     state: State,
     options: Options,

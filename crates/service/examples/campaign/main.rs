@@ -41,7 +41,9 @@ fn main() -> ExitCode {
     match campaigns::run(state, options, seeds) {
         Ok(reports) => {
             reports.iter().for_each(|report| println!("{report}"));
-            ExitCode::SUCCESS
+            let missing = campaigns::missing_situation(&reports);
+            missing.inspect(|situation| println!("inconclusive: no seed had {situation}"));
+            ExitCode::from(u8::from(missing.is_some()))
         }
         Err(violation) => {
             eprintln!("{}", violation.timeline);

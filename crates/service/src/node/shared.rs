@@ -82,6 +82,10 @@ struct Waiters {
     watch_reads: usize,
     count: u64,
     is_closed: bool,
+    /// Whether the node has responded since the last check for a hang.
+    has_responded: bool,
+    /// When a check last found that it had.
+    responded_at: Option<Instant>,
 }
 
 struct Waiter {
@@ -124,6 +128,7 @@ impl Shared {
     pub(super) fn respond(&self, id: RequestId, result: Result<Bytes, Error>) {
         let mut waiters = lock(&self.waiters);
         if let Some(waiter) = waiters.open.remove(&id) {
+            waiters.has_responded = true;
             waiters.bytes -= waiter.bytes;
             waiters.watch_reads -= usize::from(waiter.is_watch);
             drop(waiters);
@@ -135,10 +140,18 @@ impl Shared {
         }
     }
 
-    /// Times out the requests that a hung node has not completed. They keep their slots.
+    /// Times out the requests that a hung node has not completed. They keep their slots. A node
+    /// that still responds does not hang, and its requests may be in a backlog that moves.
     pub(super) fn abandon_older_than(&self, age: Duration) {
         let now = Instant::now();
         let mut waiters = lock(&self.waiters);
+        if mem::take(&mut waiters.has_responded) {
+            waiters.responded_at = Some(now);
+        }
+        if waiters.responded_at.is_some_and(|at| now - at <= age) {
+            return;
+        }
+
         let overdue = waiters.open.values_mut().filter(|waiter| now - waiter.since > age);
         let senders: Vec<_> =
             overdue.map(|waiter| mem::replace(&mut waiter.sender, oneshot::channel().0)).collect();

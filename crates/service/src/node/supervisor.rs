@@ -296,9 +296,14 @@ impl Supervisor {
         let notified = Arc::clone(&self.shared);
         let runtime = runtime.on_notice(move |notice| notified.on_notice(&notice));
         let handler = Handler { shared: Arc::clone(&self.shared), has_applied: false };
-        let runtime =
-            Runtime::<Server>::start_with_bulk(runtime, &settings, handler, |it| it.is_bulk())
-                .map_err(|error| Failure::of_runtime(error, None))?;
+        let runtime = Runtime::<Server>::start_with_responses(
+            runtime,
+            &settings,
+            handler,
+            replica::Message::is_bulk,
+            replica::Message::is_response,
+        )
+        .map_err(|error| Failure::of_runtime(error, None))?;
         self.queue.runtime.get_or_init(|| runtime);
         self.controller = bootstrap.map(Bootstrap::into_controller);
         Ok(())

@@ -34,6 +34,8 @@ pub(crate) struct Settings {
 pub(crate) struct Limits {
     pub(crate) timeout: Duration,
     pub(crate) requests_max: usize,
+    /// The window of `replica`, if a simulation replaces the default.
+    pub(crate) window_bytes: Option<usize>,
     pub(crate) key_window: Duration,
     pub(crate) key_bytes_max: u64,
     pub(crate) snapshot_entries: u64,
@@ -49,6 +51,7 @@ impl Default for Limits {
         Self {
             timeout: Duration::from_secs(10),
             requests_max: 4_096,
+            window_bytes: None,
             key_window: Duration::from_secs(3_600),
             key_bytes_max: 256 << 20,
             snapshot_entries: 65_536,

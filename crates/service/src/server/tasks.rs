@@ -7,6 +7,7 @@
 //! | paused | the pause ends, and a write has a session | in flight |
 //! | in flight | the call returns an outcome | the next call, or ended |
 //! | in flight | no response for the resend interval, or a new leader | in flight, with one more copy |
+//! | in flight | a write's only attempt is rejected under overload | not executed |
 //! | in flight | the attempt fails, or the timeout passes | paused |
 //!
 //! A caller's task uses the configured timeout. Internal tasks use fixed timeouts, so that a short
@@ -17,6 +18,7 @@
 //! - A write keeps its session and sequence number through all attempts.
 //! - A task is given up only between attempts, or when the node stops. So `replica` holds no copy
 //!   that it could still forward.
+//! - A write is rejected as overloaded only if none of its attempts can have been executed.
 //! - A task that is given up is *not executed* only if this node has known no leader since its
 //!   first attempt.
 //! - A rejected change is *not executed* only if a single copy of it was sent.
@@ -424,6 +426,19 @@ impl Server {
             }
         };
         self.end(number, result, after, cx);
+    }
+
+    /// Ends a write whose attempt was not executed, unless it has had others. Returns whether it
+    /// did.
+    pub(super) fn reject_unexecuted(&mut self, number: u64, after: Token, cx: &mut Cx<'_>) -> bool {
+        let is_only_attempt = self.tasks.get(&number).is_some_and(|task| {
+            matches!(task.call, Call::Propose(Action::Write(_)))
+                && task.attempts.is_some_and(|(first, last)| first == last)
+        });
+        if is_only_attempt {
+            self.end(number, Err(Error::NotExecuted(Reason::Overloaded)), after, cx);
+        }
+        is_only_attempt
     }
 
     pub(super) fn give_up_all(&mut self, cx: &mut Cx<'_>) {

@@ -3,6 +3,7 @@
 mod comparison;
 mod controls;
 mod entry_version;
+mod load;
 mod slow_links;
 mod snapshots;
 

@@ -7,6 +7,7 @@ use serde::de::IgnoredAny;
 use transport::environment::Choose;
 use transport::{Bytes, RequestId, RequestOutcome};
 
+use super::overload::Stability;
 use super::variants::Variants;
 use super::view::Candidate;
 use super::{Generator, Random, Report, Simulated};
@@ -38,6 +39,7 @@ pub(super) struct Clients<'a, S: Simulated> {
     replies: Vec<(S::Command, S::Reply)>,
     command_variants: Variants,
     reply_variants: Variants,
+    pub(super) stability: Stability,
     pub(super) report: Report,
     pub(super) defect: Option<ServiceDefect>,
 }
@@ -61,6 +63,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
             replies: Vec::new(),
             command_variants,
             reply_variants,
+            stability: Stability::default(),
             report: Report { commands, replies, ..Report::default() },
             defect: None,
         }
@@ -70,6 +73,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
     pub(super) fn restart(&mut self) {
         self.open.clear();
         self.replies.clear();
+        self.stability = Stability::default();
     }
 
     pub(super) fn next_request(
@@ -88,13 +92,19 @@ impl<'a, S: Simulated> Clients<'a, S> {
 
     /// Returns the outcome that an event reports, as the count of commands.
     pub(super) fn on_event(&mut self, event: Event) -> Option<RequestOutcome<u64>> {
+        if let Event::Status(status) = &event {
+            self.stability.on_status(status);
+        }
         let Event::Ended(id, result) = event else {
             return None;
         };
         let reply = match result {
             Ok(reply) => reply,
             Err(Error::NotExecuted(_)) => return Some(RequestOutcome::NotExecuted),
-            Err(Error::Unknown(_)) => return Some(RequestOutcome::Unknown),
+            Err(Error::Unknown(reason)) => {
+                self.stability.on_unknown(&reason);
+                return Some(RequestOutcome::Unknown);
+            }
         };
         let Ok((count, IgnoredAny)) = codec::decode_lenient(&reply, STATE_DEPTH_MAX) else {
             return Some(RequestOutcome::Unknown);

@@ -6,6 +6,7 @@
 //! | load | changes nothing, and sends reads and writes | when the check of `progress` has passed |
 //! | repair | completes the membership changes and the upgrade | when they are in force |
 //! | probes | sends each member a read and a write | when all have succeeded |
+//! | flood | with a tiny window, sends more writes than a slow leader can apply in time | when all have ended |
 //!
 //! The operator also watches for nodes that halt. A halt is legitimate after an injected disk
 //! error, or if an old build started too late to prevent the activation of a new version.
@@ -19,6 +20,7 @@ use transport::{NodeId, RequestId};
 
 use super::controls::Controls;
 use super::load::Load;
+use super::overload::Flood;
 use super::probes::{self, Probes};
 use super::scenario::{Profile, Scenario, address};
 use super::timers::Timers;
@@ -65,6 +67,7 @@ pub(super) struct Operator<'a> {
     /// The query that read probes use. It returns the `Timers`.
     timers: Query,
     probes: Option<Probes>,
+    flood: Option<Flood>,
 }
 
 #[derive(Clone, Default)]
@@ -96,6 +99,7 @@ impl<'a> Operator<'a> {
             progress: None,
             timers,
             probes: None,
+            flood: None,
         }
     }
 
@@ -184,10 +188,18 @@ impl<'a> Operator<'a> {
     }
 
     fn probe(&mut self, cx: &mut Cx<'_>) {
-        let members = cx.nodes().filter(|node| Some(*node) != self.removed);
-        let probes =
-            self.probes.get_or_insert_with(|| Probes::new(members, &self.timers, cx.now()));
-        probes.send(|| next_id(&mut self.request_count), cx);
+        let members: Vec<_> = cx.nodes().filter(|node| Some(*node) != self.removed).collect();
+        let new_probes = || Probes::new(members.iter().copied(), &self.timers, cx.now());
+        let probes = self.probes.get_or_insert_with(new_probes);
+        let mut next_id = || next_id(&mut self.request_count);
+        probes.send(&mut next_id, cx);
+
+        if let Some(timeout) = self.scenario.flood_timeout()
+            && probes.is_done()
+            && self.flood.is_none()
+        {
+            self.flood = Some(Flood::begin(&members, timeout, next_id, cx));
+        }
     }
 
     fn note_timers(&self, encoded: &[u8]) {
@@ -327,6 +339,9 @@ impl Workload<Server> for Operator<'_> {
             }
             Event::Halted(halt) => self.on_halt(node, halt, cx),
             Event::Ended(id, result) => {
+                if self.flood.as_mut().is_some_and(|it| it.on_ended(node, id, &result, cx)) {
+                    self.report.borrow_mut().overload_rejections += 1;
+                }
                 if let Some(check) = &mut self.progress {
                     check.on_response(id, probes::outcome(&result));
                 }
@@ -335,6 +350,9 @@ impl Workload<Server> for Operator<'_> {
                 }
             }
             Event::Applied(applied) => {
+                if cx.process(node).is_some_and(|server| server.queued_len() > 0) {
+                    self.report.borrow_mut().steps_with_queue += 1;
+                }
                 if let Some(load) = self.load.as_mut().filter(|_| !cx.is_healed()) {
                     load.on_applied(node, applied, cx);
                 }
@@ -350,6 +368,9 @@ impl Workload<Server> for Operator<'_> {
         }
         if let Some(probes) = &mut self.probes {
             probes.on_crash(node);
+        }
+        if let Some(flood) = &mut self.flood {
+            flood.on_crash();
         }
         let state = &mut self.nodes[node.0 as usize];
         (state.was_ready, state.snapshots_loaded) = (false, 0);
@@ -384,6 +405,9 @@ impl Workload<Server> for Operator<'_> {
     }
 
     fn is_done(&self) -> bool {
-        self.probes.as_ref().is_some_and(Probes::is_done)
+        match self.scenario.flood_timeout() {
+            Some(_) => self.flood.as_ref().is_some_and(Flood::is_over),
+            None => self.probes.as_ref().is_some_and(Probes::is_done),
+        }
     }
 }

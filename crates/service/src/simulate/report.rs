@@ -6,6 +6,7 @@
 //!   cluster did not recover under load.
 //! - `contradiction`, `contract`: a request had two different outcomes, or a node kept time from
 //!   advancing.
+//! - `overload`: a write ended as unknown in a healthy cluster that kept its leader.
 //! - `log`, `log-bound`: the write-ahead log lost a record in a crash, or keeps growing under load.
 
 use std::collections::BTreeMap;
@@ -45,6 +46,11 @@ pub struct Report {
     /// Runs from empty data directories, in which nodes are added, replaced, moved and copied.
     /// The other figures do not include them.
     pub life_cycles: u64,
+    /// Steps that applied entries while requests waited for room. Some runs admit only one request
+    /// at a time.
+    pub steps_with_queue: u64,
+    /// Writes that were rejected in the flood with which such a run ends.
+    pub overload_rejections: u64,
     /// Calls of `on_timer`, counted once for all replicas.
     pub timers_fired: u64,
     /// The completed commands, by variant. A variant that never ran has the count zero.
@@ -88,6 +94,8 @@ impl Report {
         self.restores += other.restores;
         self.comparisons += other.comparisons;
         self.life_cycles += other.life_cycles;
+        self.steps_with_queue += other.steps_with_queue;
+        self.overload_rejections += other.overload_rejections;
         self.timers_fired += other.timers_fired;
         self.has_set_timer |= other.has_set_timer;
         self.faults.merge(&other.faults);
@@ -118,6 +126,9 @@ impl fmt::Display for Report {
         write!(f, ", {} restores, {} comparisons", self.restores, self.comparisons)?;
         if self.life_cycles > 0 {
             write!(f, ", {} life cycles", self.life_cycles)?;
+        }
+        if self.overload_rejections > 0 {
+            write!(f, ", {} rejections under overload", self.overload_rejections)?;
         }
         if self.has_set_timer {
             write!(f, ", {} timers fired", self.timers_fired)?;

@@ -13,7 +13,8 @@
 //!
 //! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those
 //! that apply entries in batches. One seed in seven begins from a backup. One ordinary run in seven
-//! also uses the operator's `controls`.
+//! also uses the operator's `controls`. One seed in five has a window of one request, unless its
+//! timeout is too short for that: see `overload`.
 //!
 //! A run with an upgrade starts at the newest entry version, as the upgrade guide requires. In
 //! other runs, the nodes negotiate the entry version first.
@@ -29,8 +30,8 @@ use std::time::Duration;
 use simulator::{Delay, FaultSet, Tape, Trial};
 use transport::NodeId;
 
-use super::Random;
 use super::volume::Volume;
+use super::{Random, overload};
 use crate::application::Build;
 use crate::backup::Restore;
 use crate::machine::Location;
@@ -152,6 +153,10 @@ impl<'a> Scenario<'a> {
         }
         limits.key_bytes_max = options.key_bytes_max.unwrap_or(limits.key_bytes_max);
 
+        if seed % 5 == 2 && profile != Profile::Distant && timeout >= overload::TIMEOUT_MIN {
+            limits.window_bytes = Some(1);
+        }
+
         let compares = profile == Profile::Load || seed % 5 != 4;
         if profile != Profile::Load && (seed % 3 == 1 || !compares) {
             limits.comparison_interval = Some(COMPARISON_INTERVAL);
@@ -181,6 +186,19 @@ impl<'a> Scenario<'a> {
 
     pub(super) fn nodes(&self) -> u32 {
         self.spare.0 + u32::from(self.changes_members)
+    }
+
+    /// The request timeout, if the run ends with a flood of writes.
+    pub(super) fn flood_timeout(&self) -> Option<Duration> {
+        self.limits.window_bytes.map(|_| self.limits.timeout)
+    }
+
+    /// Whether only a change of the leader may cause an unknown outcome.
+    pub(super) fn is_healthy(&self) -> bool {
+        self.faults.is_empty()
+            && self.previous.is_none()
+            && self.limits.timeout >= overload::TIMEOUT_MIN
+            && (self.volumes.is_empty() || self.profile == Profile::Load)
     }
 
     /// Whether the spare node stays a learner. An earlier build may lack the option.

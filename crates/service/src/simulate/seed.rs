@@ -121,6 +121,11 @@ impl<S: Simulated> Simulation<S> {
             return Err(inconclusive(reason));
         }
 
+        if scenario.is_healthy() && clients.stability.has_unknown_outcome {
+            let detail = "a write ends as unknown, without a fault or a change of the leader";
+            return Err(Violation { nodes, ..Violation::new(seed, "overload", detail) });
+        }
+
         let mut report = Report { seeds: 1, operations, faults, ..report.into_inner() };
         report.add(&clients.report);
         Ok(Run { report, views: comparison.views, trace_hash })

@@ -17,6 +17,7 @@ fn run(state: State) -> Vec<Report> {
         assert!(!counts.contains(&0), "{report}");
     }
     assert!(reports.iter().any(|report| report.rollbacks > 0));
+    assert_eq!(campaigns::missing_situation(&reports), None);
     reports
 }
 

@@ -1,0 +1,163 @@
+//! Overload of a healthy cluster: the table of `testkit::load`, for a service.
+
+use std::fmt;
+
+use serde::de::{Deserializer, Visitor};
+use testkit::links::SendQueue;
+use testkit::load::table::{self, Excess, Row};
+use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
+
+use super::*;
+
+/// Counts its writes.
+#[derive(Default, Deserialize, Serialize)]
+struct Counter(u64);
+
+/// A command of this many bytes.
+struct Padding(usize);
+
+impl Serialize for Padding {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_bytes(&vec![0; self.0])
+    }
+}
+
+impl<'de> Deserialize<'de> for Padding {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_byte_buf(Self(0))
+    }
+}
+
+impl Visitor<'_> for Padding {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("bytes")
+    }
+
+    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Self, E> {
+        Ok(Self(bytes.len()))
+    }
+}
+
+impl Service for Counter {
+    type Command = Padding;
+    type Reply = u64;
+
+    fn apply(&mut self, _: Padding, _: crate::Context) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+/// A service with its default settings. Writes of one size share their encoded command.
+#[derive(Default)]
+struct Counters(BTreeMap<usize, Operation>);
+
+impl Subject for Counters {
+    type Node = Server;
+
+    const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+    const SEND_QUEUE: SendQueue<MessageOf<StateMachine>> = SendQueue {
+        is_bulk: replica::Message::is_bulk,
+        is_response: replica::Message::is_response,
+    };
+
+    fn config(&self, id: NodeId, voters: &[NodeId], election_timeout: Duration) -> Settings {
+        let raft = raft_core::Config::new(id, voters.iter().copied()).unwrap();
+        Settings {
+            build: Build::of::<Counter>(),
+            raft: raft.timeouts(election_timeout / 5, election_timeout).unwrap(),
+            address: format!("{id}:1"),
+            limits: Limits::default(),
+            location: Location::default(),
+            restore: None,
+        }
+    }
+
+    fn request(&mut self, id: RequestId, work: Work) -> Request {
+        let operation = match work {
+            Work::Write { bytes, .. } => {
+                let encode = || Operation::write::<Counter>(None, &Padding(bytes)).unwrap();
+                self.0.entry(bytes).or_insert_with(encode).clone()
+            }
+            Work::Read { .. } => Operation::Read(Query(Arc::new(|_| Bytes::default()))),
+            Work::Remove(node) => Operation::Remove(node),
+            Work::Transfer(node) => Operation::Transfer(node),
+        };
+        Request { id, operation }
+    }
+
+    fn outcome(event: Event) -> Option<(RequestId, Outcome)> {
+        match event {
+            Event::Ended(id, Ok(_)) => Some((id, Outcome::Done)),
+            Event::Ended(id, Err(Error::NotExecuted(Reason::Overloaded))) => {
+                Some((id, Outcome::Overloaded))
+            }
+            Event::Ended(id, Err(_)) => Some((id, Outcome::Failed)),
+            _ => None,
+        }
+    }
+
+    fn view(node: &Server) -> View {
+        let raft = node.replica.raft();
+        let writes = node.machine().state().downcast_ref::<Counter>().unwrap().0;
+        View { term: raft.term().0, leader: raft.leader(), writes }
+    }
+}
+
+#[test]
+fn excess_is_rejected_as_not_executed() {
+    let row = Row { hardware: Hardware::lan(3, 100), bytes: 1_000_000, entry: Entry::All };
+    let figures = row.run::<Counters>(Excess::Percent(200));
+    assert!(figures.passes(Counters::REQUEST_TIMEOUT), "{figures}");
+}
+
+#[test]
+fn rejected_second_attempt_is_unknown() {
+    let [leader, follower, _] = IDS;
+    let mut test = Test::led_by_first(|id| {
+        let mut settings = settings::<Old>(id);
+        settings.raft = settings.raft.election_timeout(60 * SECOND).unwrap();
+        settings.limits.timeout = 20 * SECOND;
+        settings.limits.window_bytes = Some(1);
+        settings
+    });
+
+    // The first attempt enters the log, and times out at the leader. Another write takes its room.
+    let write = test.begin(follower, increment(false));
+    test.begin(follower, increment(false));
+    test.deliver_in_flight();
+    test.cluster.advance(18 * SECOND);
+    test.cluster.step(leader, Input::Wake).unwrap();
+    let responses = test.cluster.take(leader, follower);
+    let timeout = responses.into_iter().rfind(replica::Message::is_response).unwrap();
+    test.cluster.inject(follower, leader, timeout).unwrap();
+
+    test.cluster.partition(&[follower]);
+    assert_eq!(test.finish(write), Err(Error::Unknown(Reason::Timeout)));
+}
+
+#[test]
+#[ignore = "takes minutes with optimization"]
+fn table_at_twice_the_capacity() {
+    table::assert_survives::<Counters>(Excess::Percent(200));
+}
+
+#[test]
+#[ignore = "takes minutes with optimization"]
+fn table_at_ten_times_the_capacity() {
+    table::assert_survives::<Counters>(Excess::Percent(1_000));
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_after_burst() {
+    table::assert_survives::<Counters>(Excess::Burst);
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_of_administration_under_load() {
+    table::assert_administration_finishes::<Counters>();
+}
