@@ -17,6 +17,7 @@
 //! | `forwarding` | the responses to forwarded requests |
 //! | `messages` | the published messages that the nodes report |
 //! | `leases`, `expired_reads`, `contest` | log time against the simulator's true time |
+//! | `overload` | a flood of writes, and unknown outcomes without a fault |
 //! | `coverage` | the rare situations that a campaign has to reach |
 
 mod clients;
@@ -37,6 +38,7 @@ mod load;
 mod messages;
 mod model;
 mod operator;
+mod overload;
 mod replicas;
 mod replies;
 mod session;
@@ -115,7 +117,10 @@ impl System for Redis {
         Some(format!("{members}  version {}  applied {}", machine.rules().0, machine.applied()))
     }
 
-    fn verdict(outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
+    fn verdict(mut outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
+        if outcome.holds() && outcome.faults.iter().all(|(_, count)| count == 0) {
+            outcome.violation = replicas.needless_unknown();
+        }
         let (tally, situations) = replicas.finish();
         SeedRun::new(outcome, tally, situations)
     }

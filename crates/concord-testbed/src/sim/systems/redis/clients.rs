@@ -7,6 +7,7 @@
 //! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked while an element is available | after [`CALM_ROUNDS`] |
 //! | contention | in some runs, compete for a lock during slow steps | after [`LOCK_ATTEMPTS`] attempts |
+//! | flood | in runs with a tiny window, send more writes than a slow leader can apply in time | when all have ended |
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
 use std::cell::RefCell;
@@ -32,6 +33,7 @@ use super::load::{self, Load};
 use super::messages::Messages;
 use super::model::{Kind, Model, tag};
 use super::operator::{FIRST_ID, Operator};
+use super::overload::{FLOOD_WRITES, Flood};
 use super::session::Input;
 use super::timers::Timer;
 use super::{Redis, coverage, replies, traffic};
@@ -72,6 +74,9 @@ enum Phase {
     LockContention {
         attempts_left: u32,
     },
+    Flood {
+        since: Time,
+    },
     /// The time and the log index at which the phase began.
     End(Time, Index),
     Done,
@@ -86,6 +91,7 @@ pub(crate) struct Clients {
     messages: Messages,
     connections: Connections,
     contention: Option<LockContention>,
+    flood: Option<Flood>,
     /// The node of the last triggered fault, and until when clients prefer it.
     focus: Option<(NodeId, Time)>,
     expiry_reads_left: u32,
@@ -133,6 +139,7 @@ impl Clients {
             messages: Messages::default(),
             connections: Connections::default(),
             contention: None,
+            flood: None,
             focus: None,
             expiry_reads_left: EXPIRY_READS_MAX,
             phase: Phase::Faults,
@@ -454,8 +461,16 @@ impl Clients {
                 Phase::LockContention { attempts_left: LOCK_ATTEMPTS }
             }
             Phase::Calm { rounds_left: 0 } | Phase::LockContention { attempts_left: 0 } => {
-                Phase::End(cx.now(), self.model.borrow().index)
+                self.begin_flood(cx);
+                Phase::Flood { since: cx.now() }
             }
+            Phase::Flood { since }
+                if self.flood.as_ref().is_some_and(|it| !it.is_over())
+                    && cx.now() < since + END_MAX =>
+            {
+                phase
+            }
+            Phase::Flood { .. } => Phase::End(cx.now(), self.model.borrow().index),
             Phase::LockContention { attempts_left } => {
                 Phase::LockContention { attempts_left: attempts_left - 1 }
             }
@@ -507,6 +522,19 @@ impl Clients {
         self.contention.is_some()
     }
 
+    fn begin_flood(&mut self, cx: &mut Cx<'_>) {
+        let members = self.model.borrow().members.clone();
+        let target = self.features.window_bytes.and_then(|_| Flood::target(&members, cx));
+        let Some(target) = target else { return };
+
+        let first = self.next_request();
+        for &node in members.iter().cycle().take(FLOOD_WRITES) {
+            let (kind, list) = Load::Write.request(self.next_request(), cx.now());
+            self.send_to(node, kind, list, cx);
+        }
+        self.flood = Some(Flood::new(first..self.next_request(), target));
+    }
+
     fn on_reply(&mut self, request: usize, reply: &[u8], cx: &mut Cx<'_>) -> Result<(), Violation> {
         self.generator.has_budget |= self.setting == Some(request) && reply.starts_with(b"+OK");
         if let Some(&mut (key, ref mut revision)) = self.watching.get_mut(&request) {
@@ -536,8 +564,10 @@ impl Clients {
     }
 
     fn handle_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) -> Result<(), Violation> {
-        let is_over =
-            matches!(self.phase, Phase::LockContention { .. } | Phase::End(..) | Phase::Done);
+        let is_over = matches!(
+            self.phase,
+            Phase::LockContention { .. } | Phase::Flood { .. } | Phase::End(..) | Phase::Done
+        );
         match timer {
             Timer::Burst | Timer::Poll | Timer::Expiry if cx.is_healed() => {}
             Timer::Exec(_) | Timer::Multi(_) if is_over => {}
@@ -588,6 +618,9 @@ impl Clients {
         };
         if let Some(check) = &mut self.progress {
             check.on_response(id, load::outcome(&event));
+        }
+        if let Some(flood) = &mut self.flood {
+            flood.on_event(node, &event, cx)?;
         }
         if let Event::Done { replies, .. } = &event {
             self.on_reply(id.0 as usize, replies, cx)?;

@@ -26,6 +26,8 @@ pub(super) const RETURNED: &str = "element returned";
 pub(super) const RETURN_VOID: &str = "return after a conflicting write";
 pub(super) const MESSAGE: &str = "message delivered";
 pub(super) const OVERSIZED: &str = "oversized request";
+pub(super) const QUEUED: &str = "request waited for room";
+pub(super) const OVERLOADED: &str = "request rejected under overload";
 pub(super) const TRANSFER: &str = "leader transfer";
 pub(super) const JOIN: &str = "join";
 pub(super) const REMOVAL: &str = "removal";
@@ -72,6 +74,8 @@ const LISTED: &[&str] = &[
     RETURN_VOID,
     MESSAGE,
     OVERSIZED,
+    QUEUED,
+    OVERLOADED,
     TRANSFER,
     JOIN,
     REMOVAL,

@@ -97,6 +97,8 @@ pub(crate) struct Features {
     pub(super) codec: bool,
     /// Nodes compare their digests on request, and at this interval unless it is zero.
     pub(super) comparison_ms: Option<u64>,
+    /// The window of admission control. With one, the run ends with a flood of writes.
+    pub(super) window_bytes: Option<usize>,
     /// This and the following environment options are set only by replay files of earlier releases.
     pub(super) slow_steps: bool,
     pub(super) late_duplicates: bool,
@@ -154,6 +156,7 @@ impl Features {
             // leases.
             comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
             small_retention: choices.choose(2) == 1,
+            window_bytes: (choices.choose(4) == 3).then(|| pick(choices, [1, 1, 1_000])),
             ..Self::default()
         }
     }
@@ -204,6 +207,9 @@ impl Features {
         config = config.comparison_interval(Duration::from_millis(interval_ms));
         if let Some(entries) = self.snapshot_entries {
             config = config.snapshots(entries, 1 << 20);
+        }
+        if let Some(bytes) = self.window_bytes {
+            config = config.window_bytes(bytes);
         }
         if let Some((bytes, name)) = &self.memory {
             let policy = POLICIES.iter().find(|(own, _)| own == name);

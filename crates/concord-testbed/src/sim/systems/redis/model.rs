@@ -26,6 +26,7 @@ use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
 use super::interactions::Interactions;
 use super::keys::{KeySet, Keys};
+use super::overload::Stability;
 use super::replies::would_block;
 use super::wakeups::{can_be_served, next_attempt};
 
@@ -97,7 +98,10 @@ pub(super) struct Model {
     pub(super) interactions: Interactions,
     /// Whether the faults have ended, and the repairs have not begun.
     pub(super) is_under_load: bool,
+    /// Whether a command can be oversized, and cannot be rejected for waiting before a leader has
+    /// checked its size.
     has_small_limit: bool,
+    pub(super) stability: Stability,
     pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
     /// The time of the last entry that affected all keys, such as `FLUSHALL`.
@@ -159,7 +163,8 @@ impl Model {
             effects: Effects::new(features),
             interactions: Interactions::default(),
             is_under_load: false,
-            has_small_limit: features.large_values,
+            has_small_limit: features.large_values && features.window_bytes.is_none(),
+            stability: Stability::default(),
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
             last_flush: Time::ZERO,
@@ -393,6 +398,7 @@ impl Model {
                 if refusal == Refusal::TooLarge {
                     self.situations.add(coverage::OVERSIZED, 1);
                 }
+                self.situations.add(coverage::OVERLOADED, (refusal == Refusal::Overloaded).into());
                 let is_oversized =
                     self.has_small_limit && tracked.calls.bytes_len() > COMMAND_BYTES_MAX;
                 if refusal == Refusal::Overloaded && is_oversized {
@@ -403,6 +409,8 @@ impl Model {
                 self.tally.failed += 1;
             }
             _ => {
+                let detail = "ends as unknown, without a fault or a change of the leader";
+                self.stability.note_unknown(|| tracked.violation("overload", detail));
                 self.tally.unknown += 1;
                 return Ok(());
             }

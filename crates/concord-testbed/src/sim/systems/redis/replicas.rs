@@ -133,6 +133,11 @@ impl Replicas {
         }
     }
 
+    /// The violation of the rule `overload`, if the run has had no fault.
+    pub(super) fn needless_unknown(&self) -> Option<Violation> {
+        self.model.borrow_mut().stability.take_violation()
+    }
+
     pub(super) fn finish(self) -> (Tally, Situations) {
         let mut model = self.model.borrow_mut();
         let is_stopped = model.has_lost_time;
@@ -162,6 +167,7 @@ impl Replicas {
                 let old = std::mem::replace(&mut model.members, members);
                 for &removed in old.iter().filter(|id| !model.members.contains(id)) {
                     model.machine.retire(index, removed);
+                    model.stability.note_disturbance();
                     self.past.removals.push((index, removed));
                 }
 
@@ -313,6 +319,8 @@ impl Observer<Node> for Replicas {
         let model = &mut *self.model.borrow_mut();
         self.leases.after_step(model, cluster);
         self.leases.observe_leader(node);
+        model.stability.after_step(node);
+        model.situations.add(coverage::QUEUED, (node.queued_len() > 0).into());
         model.reads.after_step(node, cluster.now())?;
         model.check_responses()
     }
@@ -336,6 +344,7 @@ impl Observer<Node> for Replicas {
         if let Some(cap) = &mut self.retention_cap {
             cap.after_crash(id);
         }
+        self.model.borrow_mut().stability.note_disturbance();
         self.checker.forget(id);
         self.nodes.remove(&id);
         self.leases.after_step(&mut self.model.borrow_mut(), cluster);

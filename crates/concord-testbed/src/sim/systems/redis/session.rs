@@ -265,7 +265,7 @@ impl Session {
                 steps.rev().for_each(|step| self.waiting.push_front(step));
                 return self.advance();
             }
-            Event::Refused { refusal: Refusal::Overloaded, .. } => "-TRYAGAIN",
+            Event::Refused { refusal: Refusal::Overloaded | Refusal::TimedOut, .. } => "-TRYAGAIN",
             Event::Refused { refusal: Refusal::TooLarge, .. } => "-ERR",
             Event::Refused { .. } => "-CLUSTERDOWN",
             _ => "-UNKNOWN",
