@@ -116,13 +116,17 @@ fn excess_is_rejected_as_not_executed() {
 #[test]
 fn rejected_second_attempt_is_unknown() {
     let [leader, follower, _] = IDS;
-    let mut test = Test::led_by_first(|id| {
+    let mut test = Test::configured(|id| {
         let mut settings = settings::<Old>(id);
         settings.raft = settings.raft.election_timeout(60 * SECOND).unwrap();
         settings.limits.timeout = 20 * SECOND;
         settings.limits.window_bytes = Some(1);
         settings
     });
+    test.cluster.advance(120 * SECOND);
+    test.cluster.wake(leader).unwrap();
+    test.cluster.settle().unwrap();
+    test.run(30 * SECOND);
 
     // The first attempt enters the log, and times out at the leader. Another write takes its room.
     let write = test.begin(follower, increment(false));
