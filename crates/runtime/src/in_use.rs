@@ -15,9 +15,13 @@ use std::time::{Duration, Instant};
 
 use transport::Warning;
 
+use crate::Error;
+
 /// How long a blocking call waits for a file before it fails.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(30);
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+const IS_IN_USE: &str = "is in use by another program";
 
 /// Error codes of Windows.
 const ACCESS_DENIED: i32 = 5;
@@ -35,7 +39,7 @@ pub(crate) enum Access {
 
 /// The failure of an operation because its file is in use.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{file} is in use by another program: {cause}")]
+#[error("{file} {IS_IN_USE}: {cause}")]
 pub(crate) struct InUse {
     pub(crate) file: String,
     pub(crate) cause: String,
@@ -90,6 +94,14 @@ impl InUse {
     /// The cause of `error`, if that is a file in use.
     pub(crate) fn of(error: &io::Error) -> Option<&Self> {
         error.get_ref()?.downcast_ref()
+    }
+
+    /// The action that has failed, if `error` reports a file in use.
+    pub(crate) fn failed_action(error: &Error) -> Option<&str> {
+        match error {
+            Error::Io { action, reason } if reason.contains(IS_IN_USE) => Some(action),
+            _ => None,
+        }
     }
 
     /// The warning of a node that waits for the file.

@@ -179,7 +179,11 @@ impl Frames {
 impl VerifiedLog {
     /// Verifies the log of `owner`. This needs no write access.
     pub(crate) fn read(dir: WaitingDir, owner: Owner) -> Result<Self, Error> {
-        let contents = recovery::verify(&dir, &owner)?;
+        // Wait for a segment only if the others do not prove that it is obsolete.
+        let contents = match recovery::verify(&dir.without_wait(), &owner) {
+            Err(error) if InUse::failed_action(&error).is_some() => recovery::verify(&dir, &owner),
+            result => result,
+        }?;
         Ok(Self { dir, owner, contents })
     }
 
@@ -284,7 +288,7 @@ impl Log {
                     Err(error) => {
                         let Some(in_use) = InUse::of(&error) else { return Err(error) };
                         self.needed.report_blocker(in_use.clone());
-                        // The log stalls, but the disk has room.
+                        // An earlier attempt may have found the disk full, which is over.
                         self.awaits_room = false;
                         return Ok(None);
                     }

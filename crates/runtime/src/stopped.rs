@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::path::Path;
 use std::sync::Arc;
+use std::thread;
+use std::time::Instant;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -12,6 +14,7 @@ use transport::codec::{Bincode, Codec};
 use transport::{NodeId, Stored, Token};
 
 use crate::files::{self, Readers};
+use crate::in_use::{Access, RETRY_INTERVAL, WAIT_MAX};
 use crate::links::Directory;
 use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog, WaitingDir};
 use crate::runtime::seed;
@@ -115,14 +118,20 @@ impl StoppedLog {
             unopened => unopened
                 .insert(Log::open(self.dir.clone(), self.owner.clone(), SEGMENT_BYTES.into())?.0),
         };
-        let appended = log.append(&mut frames);
-        self.newest = log.newest();
-        if appended.map_err(Error::io("write the log"))?.is_some() {
-            return Ok(());
-        }
-        match log.needed.take_blocker() {
-            Some(in_use) => Err(Error::io("write the log")(in_use.into())),
-            None => Err(reject("the disk is full".to_owned())),
+        let deadline = Instant::now() + WAIT_MAX;
+        loop {
+            let appended = log.append(&mut frames);
+            self.newest = log.newest();
+            if appended.map_err(Error::io("write the log"))?.is_some() {
+                return Ok(());
+            }
+
+            // No write has failed, so the next call resumes the append.
+            match log.needed.take_blocker() {
+                Some(_) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
+                Some(in_use) => return Err(Error::io("write the log")(in_use.into())),
+                None => return Err(reject("the disk is full".to_owned())),
+            }
         }
     }
 
@@ -201,7 +210,8 @@ fn lock_for_reading(directory: &Path) -> Result<Option<File>, Error> {
 /// The file is not truncated, because a running node may have locked it, and the locks of Windows
 /// are mandatory.
 fn open_lock(path: &Path) -> io::Result<File> {
-    files::options(Readers::Owner).create(true).truncate(false).open(path)
+    let open = || files::options(Readers::Owner).create(true).truncate(false).open(path);
+    Access::Open.retry(WAIT_MAX, |_| {}, open)
 }
 
 fn acquire(file: io::Result<File>, directory: &Path) -> Result<File, Error> {

@@ -12,7 +12,8 @@
 //!
 //! - A deferred file delays neither records nor the freeing of other files. Recovery ignores the
 //!   gap that this leaves in the sequence numbers, as it does after a crash.
-//! - Every attempt inspects the file again, because another one may have taken its name.
+//! - Every attempt inspects the file again, because another one may have taken its name. Only Unix
+//!   has the file IDs that show this for a stray.
 
 use std::collections::VecDeque;
 use std::io;

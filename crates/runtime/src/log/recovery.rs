@@ -16,8 +16,8 @@
 //! The same holds for the zeros that erase a torn tail. Its last nonzero byte is therefore erased
 //! only after they are durable, so that the next recovery repeats an interrupted repair.
 //!
-//! A damaged segment is ignored only if the intact ones after it prove that all its records precede
-//! the `keep_from` of the newest checkpoint.
+//! A segment that is damaged, or that another program does not let us read, is ignored only if the
+//! intact ones after it prove that all its records precede the `keep_from` of the newest checkpoint.
 //!
 //! The segments after a skipped sequence number are an *unfinished rewrite* if they have no
 //! checkpoint. Nothing in them was acknowledged, so the log before them is used instead. It must be
@@ -39,6 +39,7 @@ use super::format::{
 use super::needed::{Fingerprint, NeededSegments};
 use super::{Closed, Tail, segment_name, segment_sequence, spare};
 use crate::Error;
+use crate::in_use::InUse;
 
 /// The position from which a process replays the log.
 #[derive(Clone, Copy, Default)]
@@ -189,8 +190,8 @@ fn verify_last_run(
     sequences: &[u64],
 ) -> Result<Option<Contents>, Error> {
     let mut outcome = verify_from(dir, owner, sequences, last_run_start(sequences));
-    while let Err(Error::Damaged { file, .. }) = &outcome
-        && let Some(damaged) = sequences.iter().position(|it| segment_name(*it) == *file)
+    while let Some(file) = outcome.as_ref().err().and_then(unusable_segment)
+        && let Some(damaged) = sequences.iter().position(|it| segment_name(*it) == file)
     {
         match verify_from(dir, owner, sequences, damaged + 1) {
             Ok(Some(later)) if later.replay_start().checkpoint.is_some() => return Ok(Some(later)),
@@ -200,6 +201,14 @@ fn verify_last_run(
         }
     }
     outcome
+}
+
+/// The name of the segment that `error` reports as damaged or in use.
+fn unusable_segment(error: &Error) -> Option<&str> {
+    match error {
+        Error::Damaged { file, .. } => Some(file),
+        _ => InUse::failed_action(error)?.strip_prefix("read "),
+    }
 }
 
 /// Verifies that the segments from the index `first` on are intact, and need no earlier one.

@@ -84,6 +84,23 @@ fn start_defers_obsolete_segment_in_use() {
 }
 
 #[test]
+fn start_skips_unreadable_obsolete_segment_next_to_log() {
+    let (dir, mut log) = three_segments();
+    dir.hold(&segment_name(2), Hold::Nothing);
+    assert_eq!(log.append(&mut frames([41], Some(41))).unwrap(), Some(Token(41)));
+    assert_eq!(dir.disk.segments(), [2, 3].map(segment_name));
+
+    let mut waiting = WaitingDir::new(Arc::new(dir.clone()));
+    waiting.notifier = Arc::new(Notifier::new(|notice| panic!("{notice}")));
+    let mut log = VerifiedLog::read(waiting, owner()).unwrap().open(SEGMENT_BYTES).unwrap();
+    assert_eq!(log.newest(), Token(41));
+
+    dir.release();
+    log.free_deferred(Instant::now()).unwrap();
+    assert_eq!(dir.disk.segments(), [segment_name(3)]);
+}
+
+#[test]
 fn deferred_freeing_spares_foreign_file() {
     let (other, mut other_log) = running(5);
     other_log.append(&mut frames([77], None)).unwrap();
