@@ -7,7 +7,7 @@ use benches::cap_model::{Answer, Page, Work, ask, run, works};
 use benches::{Error, Options, ended, name_clock};
 use clap::Parser;
 
-/// Benchmarks quorum and staleness analyses in CPU time, compared with quoracle
+/// Benchmarks quorum and staleness analyses, compared with quoracle
 ///
 /// Each measurement runs in its own process. quoracle is built only with `--features quoracle`,
 /// which `cargo xtask bench cap-model` enables.

@@ -8,7 +8,7 @@ use benches::consistency::{Case, Outcome, Printer, ask, cases, prepare, run};
 use benches::{Error, Options, ended, name_clock};
 use clap::Parser;
 
-/// Benchmarks the history checkers against other libraries: CPU time and peak memory
+/// Benchmarks the history checkers against other libraries: time and peak memory
 ///
 /// Each measurement runs in its own process, so its peak memory covers only that checker and its
 /// input. The other libraries are built only with `--features peers`, which `cargo xtask bench

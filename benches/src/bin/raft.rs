@@ -6,7 +6,7 @@ use benches::raft::{IdleGroups, Load, Survival, contenders, survivals};
 use benches::{Error, Options, Report, ended, interleave, name_clock};
 use clap::Parser;
 
-/// Benchmarks Raft against other libraries: commits per CPU-second, allocations, messages
+/// Benchmarks Raft against other libraries: commit rate, allocations, messages
 ///
 /// Every library runs the same driver loop: all nodes in one thread, in-memory storage, no message
 /// loss. The other libraries are built only with `--features consensus`, which

@@ -7,7 +7,7 @@ use benches::simulator::{Child, Load, contenders};
 use benches::{Error, Options, Report, ended, interleave, name_clock};
 use clap::Parser;
 
-/// Benchmarks the simulator against turmoil and madsim: messages per CPU-second
+/// Benchmarks the simulator against turmoil and madsim: message rate
 ///
 /// turmoil is built only with `--features peers`. madsim needs `--cfg madsim`, so it runs as a
 /// separate binary. `cargo xtask bench simulator` builds both.

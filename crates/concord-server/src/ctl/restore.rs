@@ -91,7 +91,9 @@ impl Backup {
             backup::verify(&mut BufReader::new(&file), &mut |request| scan.read(request))?;
 
         // On Windows, a pipe can pass for a regular file until it is read a second time.
-        file.rewind().and_then(|()| file.read_exact(&mut [0])).map_err(|_| not_regular())?;
+        if cfg!(windows) {
+            file.rewind().and_then(|()| file.read_exact(&mut [0])).map_err(|_| not_regular())?;
+        }
         Ok(Self { file, verified })
     }
 

@@ -192,8 +192,9 @@ impl<'a> Watch<'a> {
         if let Some(left) = left.filter(|left| *left < RENEWAL) {
             self.renewal = Some(Instant::now());
             let days = left.as_secs() / DAY.as_secs();
+            let reload = if cfg!(unix) { "send SIGHUP" } else { "restart the node" };
             self.journal.warn(format_args!(
-                "the certificate ends in {days} days: replace the files, and send SIGHUP"
+                "the certificate ends in {days} days: replace the files, and {reload}"
             ));
         }
     }
