@@ -157,6 +157,7 @@ impl Server {
             writer,
             crate::Message::is_bulk,
             crate::Message::is_response,
+            crate::Message::substitute,
         )?;
         let runtime = Arc::new(runtime);
 

@@ -21,7 +21,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// | purpose | methods |
 /// |---|---|
 /// | forwarding and replies | `is_read`, `pass_on`, `refused`, `replay` |
-/// | overload | `is_follow_up`, `reply_group` |
+/// | overload | `is_follow_up`, `is_cheap`, `PACES_READS` |
 /// | snapshots of more than about 100,000 commands | `part`, `thaw`, `load`, `loaded`, `keys_len`, `wants_snapshot`, `STAGGERS_SNAPSHOTS` |
 /// | timers and leases | `time`, `due`, `alarm`, `set_step_limit` |
 /// | time of day | `clock`, `tolerates_clock`, `reads_without_clock` |
@@ -74,6 +74,12 @@ pub trait Machine: Sized {
     /// pauses the node.
     const STAGGERS_SNAPSHOTS: bool = false;
 
+    /// Whether a forwarded read counts its expected reply in the
+    /// [window](crate::Config::window_bytes), as a write does. A follower expects equal replies to
+    /// requests of equal size. Clear this if that would make short reads wait for long ones, and the
+    /// links use [`Message::substitute`](crate::Message::substitute).
+    const PACES_READS: bool = true;
+
     /// A client's request.
     type Request: Clone;
     /// The payload of a log entry.
@@ -119,11 +125,10 @@ pub trait Machine: Sized {
         false
     }
 
-    /// A number that requests with replies of a similar size have in common, such as a hash of the
-    /// key that is read. A follower expects the same reply for requests that agree in this number
-    /// and in their size, and so lets those with short replies pass the others under load.
-    fn reply_group(_request: &Self::Request) -> u64 {
-        0
+    /// Whether a command is known to take little time. A leader whose machine is busy with others
+    /// then neither limits the number of such commands, nor lets a small one wait for those.
+    fn is_cheap(_command: &Self::Command) -> bool {
+        false
     }
 
     /// As [`apply`](Self::apply), on a node where no request waits for the reply.

@@ -54,6 +54,20 @@ impl<C, Q: Command, R: Command> Message<C, Q, R> {
     pub const fn is_response(&self) -> bool {
         matches!(self, Self::Answer(_))
     }
+
+    /// A short message that a link with a full queue can send instead of this one. For the reply to
+    /// a read, it tells the follower to serve that read itself.
+    #[must_use]
+    pub fn substitute(&self) -> Option<Self> {
+        match self {
+            Self::Answer(Answer { attempt, outcome: Resolution::Done(_), is_read, .. })
+                if **is_read =>
+            {
+                Some(Self::Answer(Answer::new(*attempt, Resolution::ReadLocally)))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// The sizes at which a request or reply is not bulk: see `routes::traffic`. It is the sender's
@@ -152,6 +166,9 @@ impl<Q> Forward<Q> {
 pub struct Answer<R> {
     pub(crate) attempt: Attempt,
     pub(crate) outcome: Resolution<R>,
+    /// Whether the receiver could compute the reply itself. It is neither sent nor compared.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) is_read: Unhashed<bool>,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) allowance: Unhashed<Allowance>,
 }
@@ -167,7 +184,12 @@ pub(crate) enum Notice {
 
 impl<R> Answer<R> {
     pub(crate) const fn new(attempt: Attempt, outcome: Resolution<R>) -> Self {
-        Self { attempt, outcome, allowance: Unhashed::new(Allowance::FULL) }
+        Self {
+            attempt,
+            outcome,
+            is_read: Unhashed::new(false),
+            allowance: Unhashed::new(Allowance::FULL),
+        }
     }
 
     /// Encodes a notice. No attempt has the number 0, so releases up to 0.1.6 ignore it, as they

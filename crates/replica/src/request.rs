@@ -39,7 +39,8 @@ pub enum Event<Q, R> {
     },
     /// The request was rejected. It was not executed and never will be, with two exceptions: an
     /// attempt of a request that is safe to repeat (`Machine::is_read`) may have been executed,
-    /// unless the reason is `Overloaded`, and an aborted leadership transfer may still change the leader.
+    /// unless the reason is `Overloaded`, and an aborted leadership transfer may still change the
+    /// leader.
     Refused {
         /// The rejected request.
         request: Request<Q>,

@@ -55,6 +55,7 @@ use copies::{Received, Sent};
 pub(crate) use timers::{Deadline, Resend, Sweep};
 pub(crate) use traffic::ReplyGroup;
 use traffic::{ReplyRates, ReplySizes, request_allowance};
+pub(crate) use window::Charge;
 
 /// The pause before a rejected request is sent again.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
@@ -227,7 +228,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Answer { attempt, outcome, .. } = response;
         let ticket = attempt.ticket;
         let Some(open) = self.open.get_mut(ticket) else {
-            return;
+            return self.note_unwanted_reply(attempt, bytes, cx.now());
         };
 
         // A response to an earlier attempt does not settle the current one: a stale rejection would
@@ -243,7 +244,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         // No fsync is needed: the leader responds only with results that are durable on a quorum.
         match outcome {
             Resolution::Done(_) => {
-                self.routes.reply_sizes.record(open.reply_group, bytes);
+                if let Some(group) = open.reply_group {
+                    self.routes.reply_sizes.record(group, bytes);
+                }
                 self.complete(ticket, outcome, Token::NONE, cx);
             }
             Resolution::ReadLocally => {
@@ -292,11 +295,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         bytes: usize,
         cx: &mut Context<'_, P>,
     ) {
-        let group = ReplyGroup::new(M::is_read(&ask), bytes, M::reply_group(&ask));
-        let load_bytes = bytes.saturating_add(self.routes.reply_sizes.expected_bytes(group));
-        if !self.routes.admission.admits(Path::Forward, load_bytes)
+        let is_read = M::is_read(&ask);
+        let is_paced = if is_read { M::PACES_READS } else { !M::is_follow_up(&ask) };
+        let group = is_paced.then(|| ReplyGroup::new(is_read, bytes));
+        let reply_bytes = group.map_or(0, |group| self.routes.reply_sizes.charge_bytes(group));
+        let charge = Charge::new(bytes.saturating_add(reply_bytes));
+        if !self.routes.admission.admits(Path::Forward, charge)
             && bytes <= self.routes.message_bytes_max()
-            && self.defer(ticket, Path::Forward, load_bytes, cx)
+            && self.defer(ticket, Path::Forward, charge, cx)
         {
             return;
         }
@@ -305,7 +311,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         };
         let attempt = self.routes.sent.attempt(leader, self.raft.term(), ticket);
-        self.routes.admission.start_forwarded(&mut open.pass, load_bytes, cx.now());
+        self.routes.admission.start_forwarded(&mut open.pass, charge, cx.now());
         open.reply_group = group;
         open.mark_forwarded(attempt);
         let allowance =
@@ -385,6 +391,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let sent = if was_read && bytes > READ_REPLY_BYTES_MAX {
             Err(Raft::TooLarge { bytes, bytes_max: READ_REPLY_BYTES_MAX })
         } else {
+            *response.is_read = was_read;
             *response.allowance = self.routes.reply_rates.allowance(to, bytes, cx.now());
             self.send_checked(to, Message::Answer(response), bytes, after, cx)
         };

@@ -188,8 +188,9 @@ impl Config {
     }
 
     /// Sets the size of the send buffer for each peer, and for the node itself. Further messages
-    /// are dropped, with the warning `messages-dropped` if their link is up. Bulk messages may fill
-    /// half of it, and [responses](crate::Runtime::start_with_responses) have a reserve. It also limits how much is read from each peer during a long step.
+    /// are dropped, with the warning `messages-dropped` if their link is up. Bulk messages above 64 KiB
+    /// may fill half of it, and [responses](crate::Runtime::start_with_responses) have a reserve. It
+    /// also limits how much is read from each peer during a long step.
     #[must_use]
     pub const fn link_bytes_max(mut self, bytes_max: usize) -> Self {
         self.link_bytes_max = bytes_max;
@@ -311,7 +312,7 @@ impl Config {
 }
 
 /// The encoded size of a record, or `usize::MAX` if it cannot be encoded.
-fn record_bytes<R: Serialize>(record: &R) -> usize {
+pub(crate) fn record_bytes<R: Serialize>(record: &R) -> usize {
     match Bincode.encode(record, &mut Vec::new(), 0) {
         Ok(()) => 0,
         Err(FrameError::Oversized { len, .. }) => usize::try_from(len).unwrap_or(usize::MAX),

@@ -9,7 +9,7 @@ use transport::codec::{Bincode, Codec};
 use transport::environment::{ClusterVersions, EffectOf, Gate, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
-use crate::links::FrameKind;
+use crate::links::Classifier;
 use crate::log::{Frames, Writer};
 use crate::loopback::Loopback;
 use crate::notice::Notifier;
@@ -36,12 +36,6 @@ pub(crate) struct Core<P: Process, H> {
     pub(crate) monitor: Monitor,
     classifier: Classifier<P::Message>,
     pub(crate) outputs: Outputs<H>,
-}
-
-/// Tells the [`FrameKind`] of a message.
-pub(crate) struct Classifier<M> {
-    pub(crate) is_bulk: fn(&M) -> bool,
-    pub(crate) is_response: fn(&M) -> bool,
 }
 
 /// A rewrite of the log that is not durable yet.
@@ -251,11 +245,7 @@ impl<H> Outputs<H> {
                 let sent = if to == self.loopback.node {
                     self.loopback.push(&message)
                 } else {
-                    let kind = FrameKind {
-                        is_bulk: (classifier.is_bulk)(&message),
-                        is_response: (classifier.is_response)(&message),
-                    };
-                    self.sockets.lock().send(to, &message, kind)
+                    self.sockets.lock().send(to, &message, classifier)
                 };
                 if let Err(error) = sent {
                     let reason = error.to_string();

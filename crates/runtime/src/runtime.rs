@@ -14,10 +14,11 @@ use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
 use crate::bootstrap::{self, Cluster, View};
-use crate::core::{Classifier, Core, Outputs};
+use crate::core::{Core, Outputs};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
+use crate::links::Classifier;
 use crate::links::Directory;
 use crate::log::{Frames, Log, Owner, Progress, VerifiedLog, Writer};
 use crate::loopback::Loopback;
@@ -135,13 +136,13 @@ where
         handler: H,
         is_bulk: fn(&P::Message) -> bool,
     ) -> Result<Self, Error> {
-        Self::start_with_responses(config, protocol, handler, is_bulk, |_| false)
+        Self::start_with_responses(config, protocol, handler, is_bulk, |_| false, |_| None)
     }
 
     /// Like [`start_with_bulk`](Self::start_with_bulk), for a protocol with responses that nothing
-    /// repeats, such as `replica::Routed`. When a send queue is full, the messages for which
-    /// `is_response` is true use a reserve of four times [`Config::link_bytes_max`], which all links
-    /// share.
+    /// repeats, such as `replica::Routed`. When a send queue is full, a message is replaced by its
+    /// `substitute`, if it has one. The messages for which `is_response` is true then use a reserve
+    /// of four times [`Config::link_bytes_max`], which all links share.
     ///
     /// # Errors
     ///
@@ -152,6 +153,7 @@ where
         handler: H,
         is_bulk: fn(&P::Message) -> bool,
         is_response: fn(&P::Message) -> bool,
+        substitute: fn(&P::Message) -> Option<P::Message>,
     ) -> Result<Self, Error> {
         config.check()?;
         let data = match &config.bootstrap {
@@ -223,7 +225,7 @@ where
                 process,
                 newest,
                 seed(),
-                Classifier { is_bulk, is_response },
+                Classifier { is_bulk, is_response, substitute },
                 monitor,
                 outputs,
             ),

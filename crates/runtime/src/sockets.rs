@@ -19,9 +19,10 @@ use transport::codec::{Bincode, Codec, FrameError};
 use transport::environment::{Change, ClusterVersions, Keepalives};
 use transport::{Effects, NodeId, Process, Time, Token, Warning};
 
+use crate::config::record_bytes;
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
 use crate::links::{
-    CHUNK_BYTES, Connection, Directory, FrameKind, Presence, Queue, Socket, Target, has_reserve,
+    CHUNK_BYTES, Classifier, Connection, Directory, Presence, Queue, Socket, Target, has_reserve,
 };
 use crate::log::segment_name;
 use crate::{Alarm, Error, LinkStatus, Notice, Tls};
@@ -343,24 +344,39 @@ impl Sockets {
         &mut self,
         peer: NodeId,
         message: &M,
-        kind: FrameKind,
+        classifier: &Classifier<M>,
     ) -> Result<(), FrameError> {
+        let is_bulk = (classifier.is_bulk)(message);
+        let bytes_max = self.link_bytes_max;
+        let has_room = |queue: &Queue| queue.has_room(is_bulk, || record_bytes(message), bytes_max);
+
         let mut held_count = None;
         let destination = match self.lifecycle.route(peer) {
-            Route::Send(id) if self.accepts(id, peer, kind) => {
-                self.connections.get_mut(&id).and_then(|it| Some((it.format?, &mut it.queue)))
+            Route::Send(id) => {
+                let is_full = self.connections.get(&id).is_some_and(|it| !has_room(&it.queue));
+                if is_full && let Some(substitute) = (classifier.substitute)(message) {
+                    let classifier = Classifier { substitute: |_| None, ..*classifier };
+                    return self.send(peer, &substitute, &classifier);
+                }
+
+                let queues = self.connections.values().map(|connection| &connection.queue);
+                if !is_full || (classifier.is_response)(message) && has_reserve(queues, bytes_max) {
+                    self.connections.get_mut(&id).and_then(|it| Some((it.format?, &mut it.queue)))
+                } else {
+                    self.warn_of_full_queue(peer);
+                    None
+                }
             }
             Route::Hold => {
                 let Held { queue, messages } = self.held.entry(peer).or_default();
                 held_count = Some(messages);
-                let has_room = queue.has_room(kind.is_bulk, self.link_bytes_max);
-                has_room.then(|| (self.lifecycle.newest_format(), queue))
+                has_room(queue).then(|| (self.lifecycle.newest_format(), queue))
             }
-            Route::Send(_) | Route::Drop => None,
+            Route::Drop => None,
         };
 
         let encoded = destination.map(|(format, queue)| {
-            format.encode(self.lifecycle.header(peer), message, queue.buffer(kind.is_bulk))
+            format.encode(self.lifecycle.header(peer), message, queue.buffer(is_bulk))
         });
         match (&encoded, held_count) {
             (Some(Ok(())), Some(count)) => *count += 1,
@@ -370,25 +386,13 @@ impl Sockets {
         encoded.unwrap_or(Ok(()))
     }
 
-    /// Whether the connection to `peer` has room for a frame. Warns if it has none.
-    fn accepts(&mut self, id: ConnectionId, peer: NodeId, kind: FrameKind) -> bool {
-        let Some(Connection { queue, .. }) = self.connections.get(&id) else {
-            return false;
-        };
-        let queues = self.connections.values().map(|connection| &connection.queue);
-        if queue.has_room(kind.is_bulk, self.link_bytes_max)
-            || kind.is_response && has_reserve(queues, self.link_bytes_max)
-        {
-            return true;
-        }
-
+    #[cold]
+    fn warn_of_full_queue(&mut self, peer: NodeId) {
         let text = format_args!(
-            "the send queue for node {} is full at {} bytes, so messages are dropped: that node is paused, or its link is too slow for the load",
-            peer.0,
-            queue.len()
+            "the send queue for node {} is full, so messages are dropped: that node is paused, or its link is too slow for the load",
+            peer.0
         );
         self.lifecycle.warn(Warning::new("messages-dropped", text));
-        false
     }
 
     /// Returns the next message, reading the connections round-robin.
@@ -462,7 +466,7 @@ impl Sockets {
         let due: Vec<_> = due.map(|(peer, bytes)| (peer, Bincode.decode::<M>(bytes))).collect();
         for (peer, message) in due {
             // An error was reported when the message was first sent.
-            let _ = message.and_then(|message| self.send(peer, &message, FrameKind::default()));
+            let _ = message.and_then(|message| self.send(peer, &message, &Classifier::PLAIN));
         }
         self.flush(Instant::now());
     }

@@ -404,16 +404,19 @@ fn send_buffer_is_bounded_for_stalled_peer() {
     assert!(matches!(&warnings[..], [only] if only.contains("for node 2")), "{warnings:?}");
 }
 
-#[test]
-fn responses_use_bounded_reserve() {
+type Substitute = fn(&(u64, Bytes)) -> Option<(u64, Bytes)>;
+
+/// Sends 20 MB of responses to a peer that does not read, through a queue of 1 MiB. Returns the
+/// bytes that wait, and the number of dropped messages.
+fn respond_to_stalled_peer(substitute: Substitute) -> (u64, u64) {
     let dir = tempfile::tempdir().unwrap();
     let peer = listen();
     let config = node_config(dir.path()).peer(NodeId(2), peer.local_addr().unwrap());
     let (sender, events) = mpsc::channel();
     let handler = move |number| sender.send(number).unwrap_or_default();
-    let config = config.link_bytes_max(1 << 20);
+    let (config, peers) = (config.link_bytes_max(1 << 20), vec![NodeId(2)]);
     let runtime: Runtime<Collector> =
-        Runtime::start_with_responses(config, &vec![NodeId(2)], handler, |_| true, |_| true)
+        Runtime::start_with_responses(config, &peers, handler, |_| true, |_| true, substitute)
             .unwrap();
     let _stream = accept_handshake(&peer);
     wait("the link", || runtime.status().unwrap().links[0].down.is_none());
@@ -422,10 +425,21 @@ fn responses_use_bounded_reserve() {
         runtime.request((number, 100_000)).unwrap();
         assert_eq!(events.recv_timeout(WAIT_MAX), Ok(number));
     }
+    let status = runtime.status().unwrap();
+    (status.links[0].waiting_bytes as u64, status.dropped)
+}
 
+#[test]
+fn responses_use_bounded_reserve() {
     // Half of the queue, and four times its size.
-    let waiting_bytes = runtime.status().unwrap().links[0].waiting_bytes;
+    let (waiting_bytes, _) = respond_to_stalled_peer(|_| None);
     assert!((4 << 20..5 << 20).contains(&waiting_bytes), "{waiting_bytes}");
+}
+
+#[test]
+fn substitutes_spare_the_reserve() {
+    let (waiting_bytes, dropped) = respond_to_stalled_peer(|it| Some((it.0, Bytes::default())));
+    assert!(waiting_bytes < 1 << 20 && dropped == 0, "{waiting_bytes}, {dropped}");
 }
 
 #[test]

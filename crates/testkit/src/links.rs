@@ -284,14 +284,10 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
             }
 
             let id = self.shape.link(source, target);
-            let is_bulk =
-                self.send_queue.as_ref().is_some_and(|it| (it.is_bulk)(&envelope.message));
-            if !self.has_room(id, &envelope, is_bulk) {
+            let Some((frame, is_bulk)) = self.admit(id, Frame { envelope, bytes }) else {
                 self.overflows += 1;
                 continue;
-            }
-
-            let frame = Frame { envelope, bytes };
+            };
             match self.busy.get_mut(&id) {
                 Some(link) => link.queue.push(frame, is_bulk),
                 None => self.begin_frame(id, frame, Queue::new()),
@@ -299,13 +295,25 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Links<P, M> {
         }
     }
 
-    fn has_room(&self, id: LinkId, envelope: &Envelope<P::Message>, is_bulk: bool) -> bool {
+    /// What the send queue of a link accepts for a frame, if anything, and whether that is bulk.
+    fn admit(&self, id: LinkId, mut frame: Frame<P::Message>) -> Option<(Frame<P::Message>, bool)> {
         let (Some(send_queue), Some(link)) = (&self.send_queue, self.busy.get(&id)) else {
-            return true;
+            return Some((frame, false));
         };
-        let own = self.busy.values().filter(|it| it.first.envelope.source == envelope.source);
-        link.queue.has_room(is_bulk)
-            || (send_queue.is_response)(&envelope.message) && has_reserve(own.map(|it| &it.queue))
+        let Envelope { source, message, .. } = &mut frame.envelope;
+        let is_bulk = (send_queue.is_bulk)(message);
+        if link.queue.has_room(is_bulk, frame.bytes) {
+            return Some((frame, is_bulk));
+        }
+
+        if let Some(substitute) = (send_queue.substitute)(message) {
+            frame.bytes = (self.size)(&substitute);
+            *message = substitute;
+            return self.admit(id, frame);
+        }
+        let own = self.busy.values().filter(|it| it.first.envelope.source == *source);
+        let is_kept = (send_queue.is_response)(message) && has_reserve(own.map(|it| &it.queue));
+        is_kept.then_some((frame, is_bulk))
     }
 
     /// Begins to transmit `queue` on an idle link.

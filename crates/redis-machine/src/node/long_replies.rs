@@ -1,6 +1,6 @@
 //! Oversized replies: the leader stores a reply that does not fit into one message, and the
-//! forwarding node fetches it in parts. Between servers, so it does with a write's reply that would
-//! keep heartbeats off the link for long.
+//! forwarding node fetches it in parts. Servers also do that with the reply to a log entry above
+//! 2 MiB, which would keep heartbeats off the link for too long.
 //!
 //! | step | message |
 //! |---|---|

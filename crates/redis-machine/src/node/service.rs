@@ -54,9 +54,6 @@ const CLOCK_LEAD_MAX_MS: i64 = 50;
 /// The maximum amount by which a TTL is overstated, or an idle time understated.
 const TTL_ERROR_MS: u64 = 10;
 
-/// How many bytes of a read decide which replies it is expected to resemble.
-const REPLY_GROUP_BYTES: usize = 48;
-
 /// The commands that report a remaining time, and those that report an elapsed time.
 const TTL_COMMANDS: [&str; 2] = ["TTL", "PTTL"];
 const IDLE_TIME_COMMANDS: [&str; 2] = ["XINFO", "XPENDING"];
@@ -64,6 +61,11 @@ const IDLE_TIME_COMMANDS: [&str; 2] = ["XINFO", "XPENDING"];
 fn has_any(calls: &Calls, names: &[&str]) -> bool {
     let is_listed = |name: &[u8]| names.iter().any(|it| name.eq_ignore_ascii_case(it.as_bytes()));
     calls.names().any(is_listed)
+}
+
+/// Whether this is `EVAL`, `FCALL` or a variant. It is faster than a lookup in the command table.
+const fn runs_script(name: &[u8]) -> bool {
+    matches!(name, [b'E' | b'e', b'V' | b'v', b'A' | b'a', ..] | [b'F' | b'f', b'C' | b'c', ..])
 }
 
 /// One `OOM` error for each reply of a request.
@@ -118,7 +120,8 @@ pub(super) struct Service {
     /// The limit under which this leader last deferred eviction, and the bytes that it deferred.
     backlog: Cell<(Memory, usize)>,
     pub(super) long: RefCell<LongReplies>,
-    /// Whether the latest reply was that of a read, and not of a log entry.
+    /// Whether the latest reply was that of a read, and not of a log entry. `replica` passes a read's
+    /// reply on before it calls the machine again.
     has_just_read: Cell<bool>,
     pub(super) progress: RefCell<Progress>,
 }
@@ -339,6 +342,9 @@ impl replica::Machine for Service {
     /// `docs/upgrades.md` lists the changes of each cluster version.
     const RULES: u32 = NEWEST;
 
+    /// The length of a key says nothing about its value.
+    const PACES_READS: bool = false;
+
     fn plan(&self, ask: &Ask, now: Time, raft: &Raft<Command>) -> Plan<Self> {
         if self.has_diverged(NodeId(self.node)) && !admin::is_admin_command(&ask.calls) {
             // The request goes to the next leader.
@@ -415,12 +421,9 @@ impl replica::Machine for Service {
         matches!(ask.calls.first_name(), Some(b"PART" | b"RETURN"))
     }
 
-    /// A hash of the first bytes of a read, which usually contain its command and its key. A write
-    /// may begin with a random value, so that only its size counts.
-    fn reply_group(ask: &Ask) -> u64 {
-        let bytes = if ask.is_read { &ask.calls.bytes()[..] } else { &[] };
-        let mix = |hash: u64, byte: &u8| hash.wrapping_mul(31).wrapping_add(u64::from(*byte));
-        bytes.iter().take(REPLY_GROUP_BYTES).fold(0, mix)
+    /// Other commands can be slow too, but scripts are the usual cause.
+    fn is_cheap(command: &Command) -> bool {
+        !command.calls.names().any(runs_script)
     }
 
     fn is_read(ask: &Ask) -> bool {

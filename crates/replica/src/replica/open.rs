@@ -10,8 +10,8 @@
 //! # State
 //!
 //! Owns [`OpenRequests`], and changes nothing else. Stages change only through the methods here.
-//! Until the node stops, the counts and the set of blocked requests match the
-//! stages, provided that callers respect the stage that each method requires. That is not checked.
+//! Until the node stops, the counts and the set of blocked requests match the stages, provided that
+//! callers respect the stage that each method requires. That is not checked.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -49,8 +49,8 @@ pub(crate) struct Open<Q, R> {
     /// The retransmission timer, if the request is resent until a response arrives.
     pub(crate) resend: Option<Resend>,
     pub(crate) pass: Pass,
-    /// Set when the request is forwarded.
-    pub(crate) reply_group: ReplyGroup,
+    /// Set when the request is forwarded, if its reply counts in the window.
+    pub(crate) reply_group: Option<ReplyGroup>,
     /// Whether it was repeated after an attempt that may have been executed.
     pub(crate) has_unsettled_attempt: bool,
     pool: Pool,
@@ -102,7 +102,7 @@ impl<Q, R> Open<Q, R> {
             deadline,
             resend,
             pass: Pass::default(),
-            reply_group: ReplyGroup::default(),
+            reply_group: None,
             has_unsettled_attempt: false,
             pool: if matches!(origin, Origin::Peer(..)) { Pool::Peers } else { Pool::Local },
             stage: Stage::Parked,

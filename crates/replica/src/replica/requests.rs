@@ -17,8 +17,8 @@
 //!
 //! # State
 //!
-//! Owns none. It changes `open`, takes room in the windows of `routes`, schedules the `sweep`, takes replies from the `applier`, and
-//! reports the end of `alarms`.
+//! Owns none. It changes `open`, takes room in the windows of `routes`, schedules the `sweep`, takes
+//! replies from the `applier`, and reports the end of `alarms`.
 
 use core::time::Duration;
 
@@ -28,7 +28,7 @@ use transport::{Context, Input, Process, RequestId, Time, Token};
 use super::apply::CommandResult;
 use super::{ALARM, Open, Pool, Replica, ReplicaProcess, Stage};
 use crate::message::{Origin, Resolution, Wire};
-use crate::routes::{Path, Resend};
+use crate::routes::{Charge, Path, Resend};
 use crate::{Event, Machine, Plan, Refusal, Request};
 
 /// The delay before a leader plans a held or probing request again.
@@ -191,15 +191,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         if P::Message::IS_ROUTED {
             let bytes = command.weight_bytes();
-            if !self.routes.admission.admits(Path::Propose, bytes)
-                && self.defer(ticket, Path::Propose, bytes, cx)
+            let charge =
+                if M::is_cheap(&command) { Charge::cheap(bytes) } else { Charge::new(bytes) };
+            if !self.routes.admission.admits(Path::Propose, charge)
+                && self.defer(ticket, Path::Propose, charge, cx)
             {
                 return;
             }
 
             let stalled = self.stalled(cx);
             if let Some(open) = self.open.mark_submitted(ticket, Stage::Write) {
-                self.routes.admission.start_proposed(&mut open.pass, bytes, cx.now(), stalled);
+                self.routes.admission.start_proposed(&mut open.pass, charge, cx.now(), stalled);
             }
         } else {
             self.open.mark_submitted(ticket, Stage::Write);

@@ -168,7 +168,7 @@ mod tests {
         for seed in 0..20 {
             let mut random = Seeded::new(seed);
             let (mut map, mut model) = (TicketMap::new(), BTreeMap::new());
-            let mut next = 0;
+            let mut next = 0_u64;
             for step in 0..2_000 {
                 // Even seeds number their tickets in sequence, as a routed node does.
                 let ticket = match random.choose(if seed % 2 == 0 { 2 } else { 4 }) {

@@ -21,6 +21,7 @@
 //!
 //! Bytes do not show how long the machine takes for a command. If it makes requests slow, the
 //! leader also limits their number, to what the machine has applied in a quarter of the timeout.
+//! Commands that the machine calls cheap are exempt from that.
 //!
 //! # Invariants
 //!
@@ -129,9 +130,9 @@ impl Admission {
     /// Counts a request as in flight. A further copy of a forwarded one keeps the room of the
     /// first.
     #[inline]
-    pub(super) fn start_forwarded(&mut self, pass: &mut Pass, bytes: usize, now: Time) {
+    pub(super) fn start_forwarded(&mut self, pass: &mut Pass, charge: Charge, now: Time) {
         if pass.room != Room::Taken(Path::Forward) {
-            self.take_room(pass, Path::Forward, bytes, now);
+            self.take_room(pass, Path::Forward, charge, now);
         }
     }
 
@@ -140,11 +141,11 @@ impl Admission {
     pub(crate) fn start_proposed(
         &mut self,
         pass: &mut Pass,
-        bytes: usize,
+        charge: Charge,
         now: Time,
         stalled: Duration,
     ) {
-        self.take_room(pass, Path::Propose, bytes, now);
+        self.take_room(pass, Path::Propose, charge, now);
         pass.position = self.window(Path::Propose).in_flight() as u32;
         pass.busy_ns = self.busy_ns(stalled);
     }
@@ -180,6 +181,10 @@ impl Admission {
             return;
         }
 
+        if pass.charge.requests() == 0 {
+            return;
+        }
+
         // Little's law: the machine has applied `position` commands in `busy_ns`. The limit grows
         // only gradually, because the first request behind an empty log is always fast.
         let sustainable = u64::from(pass.position).saturating_mul(trip.target_ns) / busy_ns.max(1);
@@ -188,10 +193,10 @@ impl Admission {
             usize::try_from(sustainable).unwrap_or(ceiling).clamp(PROPOSALS_STEP, ceiling);
     }
 
-    /// Whether a new request of this size may start at once.
+    /// Whether a new request may start at once.
     #[inline]
-    pub(crate) fn admits(&self, path: Path, bytes: usize) -> bool {
-        self.window(path).admits(Charge::new(bytes))
+    pub(crate) fn admits(&self, path: Path, charge: Charge) -> bool {
+        self.window(path).admits(charge)
     }
 
     /// Whether a request waits on this path, or the number of requests is limited.
@@ -214,16 +219,16 @@ impl Admission {
     }
 
     #[inline]
-    fn take_room(&mut self, pass: &mut Pass, path: Path, bytes: usize, now: Time) {
+    fn take_room(&mut self, pass: &mut Pass, path: Path, charge: Charge, now: Time) {
         match pass.room {
             // The size of its reply may be estimated anew, but the turn was given for this charge.
             Room::Granted(granted) if granted == path => {}
             // The node has become the leader since it forwarded the request.
             Room::Taken(former) => {
                 self.window_mut(former).leave(pass.charge);
-                pass.charge = Charge::new(bytes);
+                pass.charge = charge;
             }
-            Room::None | Room::Granted(_) | Room::Awaited(_) => pass.charge = Charge::new(bytes),
+            Room::None | Room::Granted(_) | Room::Awaited(_) => pass.charge = charge,
         }
         self.window_mut(path).enter(pass.charge);
         pass.room = Room::Taken(path);
@@ -273,7 +278,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         &mut self,
         ticket: u64,
         path: Path,
-        bytes: usize,
+        charge: Charge,
         cx: &mut Context<'_, P>,
     ) -> bool {
         let is_exempt = self.open.get(ticket).is_some_and(|open| {
@@ -291,7 +296,6 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let admission = &mut self.routes.admission;
         admission.release(&mut open.pass, ticket, open.origin);
         let source = source_of(open.origin);
-        let charge = Charge::new(bytes);
         let window = admission.window_mut(path);
         let queue_bytes_max = PEER_QUEUE_BYTES_MAX.max(window.limit.bytes);
         if source.is_some() && window.waiting_bytes(source, charge) >= queue_bytes_max {

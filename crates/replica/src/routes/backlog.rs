@@ -3,6 +3,7 @@
 //! | event | requests whose timers restart |
 //! |---|---|
 //! | a request completes, blocks, or is rejected by the leader's admission control, and it was slow or others wait | those that this node started no earlier |
+//! | a long reply arrives for a request that has ended | all that are forwarded |
 //! | the leader reports that its backlog moves, and names the oldest request of this node | that one, and those started no earlier |
 //!
 //! Requests *behind* one postpone nothing, so a lost message is still noticed under load. A
@@ -24,6 +25,7 @@ use transport::{Context, NodeId, Time, Token};
 
 use super::admission::{Pass, Path, Trip};
 use super::timers::nanos;
+use super::window::SMALL_BYTES_MAX;
 use crate::message::{Answer, Attempt, Notice, Origin, Wire};
 use crate::replica::{ReplicaProcess, Stage};
 use crate::{Machine, Message, Replica};
@@ -163,6 +165,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             let pause_ns = self.open_len() as u64 * NOTICE_PAUSE_NS_PER_REQUEST;
             self.routes.backlog.notice_at = cx.now().plus_nanos(pause_ns.max(NOTICE_PAUSE_NS_MIN));
             self.report_progress(cx);
+        }
+    }
+
+    /// Records a reply of `bytes` whose request has ended. A long one was ahead of all others on
+    /// the link, for example after this node was paused.
+    pub(super) fn note_unwanted_reply(&mut self, attempt: Attempt, bytes: usize, now: Time) {
+        if bytes > SMALL_BYTES_MAX && attempt.term == self.raft.term().0 {
+            self.note_move(Time::ZERO, now);
         }
     }
 

@@ -17,7 +17,6 @@
 //! Owns [`ReplySizes`] and [`ReplyRates`], and changes nothing else.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 
 use transport::{NodeId, Time};
 
@@ -38,8 +37,8 @@ const TINY_REPLY_BYTES: usize = 256;
 /// The estimated size of a message without its request.
 const HEADER_BYTES: usize = 64;
 
-/// The number of reply estimates for reads, and for other requests.
-const BUCKETS: u8 = 64;
+/// The most estimates of replies that a node keeps.
+const GROUPS_MAX: usize = 256;
 
 /// The allowance of a request that is in flight with these others.
 #[inline]
@@ -82,36 +81,45 @@ impl ReplyRates {
 /// The moving average of the replies to each group of similar requests. A forwarded request counts
 /// it in its window, so that a follower does not ask for more than the link can bring back.
 ///
-/// It is empty until a reply has been larger than the smallest size class.
+/// It has only the groups whose replies exceed the smallest size class.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct ReplySizes(Vec<usize>);
+pub(super) struct ReplySizes(BTreeMap<ReplyGroup, usize>);
 
-/// A hash of what requests with similar replies have in common.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct ReplyGroup(u8);
+/// What requests with similar replies usually have in common.
+#[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
+pub(crate) struct ReplyGroup {
+    request_bytes: u32,
+    is_read: bool,
+}
 
 impl ReplyGroup {
-    /// The group of a request of `bytes`. `hint` is its `Machine::reply_group`.
     #[inline]
-    pub(super) const fn new(is_read: bool, bytes: usize, hint: u64) -> Self {
-        let bucket = (bytes as u64).wrapping_add(hint) % BUCKETS as u64;
-        Self(bucket as u8 + if is_read { BUCKETS } else { 0 })
+    pub(super) fn new(is_read: bool, request_bytes: usize) -> Self {
+        Self { request_bytes: u32::try_from(request_bytes).unwrap_or(u32::MAX), is_read }
     }
 }
 
 impl ReplySizes {
     #[inline]
     pub(super) fn record(&mut self, group: ReplyGroup, bytes: usize) {
-        if self.0.is_empty() && bytes > SMALL_BYTES_MAX {
-            self.0.resize(2 * usize::from(BUCKETS), 0);
+        if bytes <= SMALL_BYTES_MAX && self.0.is_empty() {
+            return;
         }
-        if let Some(average) = self.0.get_mut(usize::from(group.0)) {
-            *average = *average - average.div_ceil(4) + bytes / 4;
+
+        let average = self.0.remove(&group).map_or(bytes, |old| old - old / 4 + bytes / 4);
+        if average > SMALL_BYTES_MAX {
+            if self.0.len() == GROUPS_MAX {
+                self.0.pop_last();
+            }
+            self.0.insert(group, average);
         }
     }
 
+    /// What the expected reply counts in a window. That is less than its size, because a wrong
+    /// estimate makes a request with a short reply wait, and the default window's 20 MiB of replies
+    /// still fit into a send queue.
     #[inline]
-    pub(super) fn expected_bytes(&self, group: ReplyGroup) -> usize {
-        self.0.get(usize::from(group.0)).copied().unwrap_or(0)
+    pub(super) fn charge_bytes(&self, group: ReplyGroup) -> usize {
+        self.0.get(&group).map_or(0, |average| average / 5 * 2)
     }
 }

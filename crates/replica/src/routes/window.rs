@@ -1,6 +1,7 @@
 //! A window: a limit on the requests in flight, and the queues of those that wait for room.
 //!
-//! Requests fall into three *size classes*. A class has room in either of two cases:
+//! Requests fall into three *size classes*. Below those is a class for small commands that are known
+//! to be *cheap*, which count only their bytes. A class has room in either of two cases:
 //!
 //! - It is within the limit together with the smaller classes. So a request never waits for larger
 //!   ones.
@@ -24,10 +25,11 @@ use core::ops::Bound::{Excluded, Unbounded};
 
 use transport::NodeId;
 
-/// The largest request of the first size class, and of the second.
+/// The largest request of the smallest size class, and of the next.
 pub(super) const SMALL_BYTES_MAX: usize = 2 << 10;
 const MEDIUM_BYTES_MAX: usize = 64 << 10;
-const CLASSES: usize = 3;
+const CLASSES: usize = 4;
+const CHEAP_CLASS: u8 = 0;
 
 /// The least that a request counts. With the default window, four followers then forward no more
 /// requests than their leader accepts.
@@ -58,7 +60,7 @@ pub(super) struct Load {
 
 /// What a request counts in a window.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Charge {
+pub(crate) struct Charge {
     bytes: u32,
     class: u8,
 }
@@ -90,9 +92,21 @@ pub(super) struct Turn {
 
 impl Charge {
     #[inline]
-    pub(super) fn new(bytes: usize) -> Self {
-        let class = u8::from(bytes > SMALL_BYTES_MAX) + u8::from(bytes > MEDIUM_BYTES_MAX);
+    pub(crate) fn new(bytes: usize) -> Self {
+        let class = 1 + u8::from(bytes > SMALL_BYTES_MAX) + u8::from(bytes > MEDIUM_BYTES_MAX);
         Self { bytes: bytes.clamp(CHARGE_BYTES_MIN, u32::MAX as usize) as u32, class }
+    }
+
+    /// The charge of a command that takes little time.
+    #[inline]
+    pub(crate) fn cheap(bytes: usize) -> Self {
+        let charge = Self::new(bytes);
+        if bytes > SMALL_BYTES_MAX { charge } else { Self { class: CHEAP_CLASS, ..charge } }
+    }
+
+    /// How many requests it counts as.
+    pub(super) const fn requests(self) -> usize {
+        (self.class != CHEAP_CLASS) as usize
     }
 
     const fn bytes(self) -> usize {
@@ -107,13 +121,13 @@ impl Charge {
 impl Load {
     #[inline]
     const fn add(&mut self, charge: Charge) {
-        self.requests += 1;
+        self.requests += charge.requests();
         self.bytes += charge.bytes();
     }
 
     #[inline]
     const fn subtract(&mut self, charge: Charge) {
-        self.requests -= 1;
+        self.requests -= charge.requests();
         self.bytes -= charge.bytes();
     }
 

@@ -80,6 +80,10 @@ impl Machine for Counter {
         if let Op::Read(bytes) = *op { vec![0; bytes].into() } else { Bytes::default() }
     }
 
+    fn is_cheap(op: &Op) -> bool {
+        matches!(op, Op::Write { value, .. } if value.is_empty())
+    }
+
     fn snapshot(&self) -> Vec<Op> {
         vec![Op::Restore(self.writes)]
     }
@@ -106,8 +110,11 @@ impl Subject for Counters {
     type Node = Routed<Counter>;
 
     const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
-    const SEND_QUEUE: SendQueue<MessageOf<Counter>> =
-        SendQueue { is_bulk: Message::is_bulk, is_response: Message::is_response };
+    const SEND_QUEUE: SendQueue<MessageOf<Counter>> = SendQueue {
+        is_bulk: Message::is_bulk,
+        is_response: Message::is_response,
+        substitute: Message::substitute,
+    };
 
     fn config(&self, id: NodeId, voters: &[NodeId], election_timeout: Duration) -> Config<Counter> {
         let raft = raft_core::Config::new(id, voters.iter().copied()).unwrap();

@@ -161,6 +161,48 @@ fn long_reads_stay_off_the_link() {
 }
 
 #[test]
+fn full_queue_lets_follower_serve_reads() {
+    let mut testbed = cluster();
+    let read = Work::Read { reply_bytes: 1 << 20 };
+    testbed.burst(read, Entry::Follower, 100);
+    testbed.drain();
+    assert!(longest_success(&testbed, read) < 3 * SECOND);
+}
+
+#[test]
+fn unwanted_replies_do_not_fail_later_requests() {
+    let mut testbed = cluster();
+    let pop = Work::Write { bytes: 20, reply_bytes: 1 << 20 };
+    testbed.burst(pop, Entry::Follower, 250);
+    testbed.offer(&[], SECOND / 10);
+
+    // The follower's requests time out, as after a pause, while their replies are still queued.
+    let follower = testbed.nodes(Entry::Follower)[0];
+    testbed.links().partition(&[follower]);
+    testbed.links().run_for(TIMEOUT);
+    testbed.links().take_events(follower);
+    testbed.links().heal();
+    testbed.offer(&[], SECOND);
+
+    testbed.burst(POP, Entry::Follower, 1);
+    testbed.offer(&[], 5 * TIMEOUT);
+    assert!(longest_success(&testbed, POP) > 3 * TIMEOUT);
+}
+
+#[test]
+fn cheap_commands_pass_slow_ones() {
+    let mut testbed = slow_cluster();
+    let cheap = Work::write(0);
+    let loads = [load(SMALL, Entry::Leader, 100), load(cheap, Entry::Leader, 2)];
+    testbed.offer(&loads, 3 * TIMEOUT);
+    testbed.drain();
+
+    testbed.assert_healthy();
+    assert!(testbed.count(Outcome::Overloaded) > 0);
+    assert!(longest_success(&testbed, cheap) < 2 * SECOND);
+}
+
+#[test]
 fn slow_machine_rejects_excess_and_recovers() {
     let mut testbed = slow_cluster();
     testbed.offer(&[load(SMALL, Entry::All, 200)], 3 * TIMEOUT);

@@ -7,9 +7,9 @@
 //!
 //! | frame | is dropped when |
 //! |---|---|
-//! | bulk | the queue is half full |
+//! | bulk | the queue is half full; for a frame of up to 64 KiB, full |
 //! | ordinary | the queue is full. Bulk frames count as half of it at most |
-//! | a response, of either priority | the above holds, and the *reserve* is used up |
+//! | a response, of either priority | the above holds, it has no substitute, and the *reserve* is used up |
 //!
 //! Nothing repeats a response, and its size is known only after its request was executed. So all
 //! links of a node share a reserve of [`RESERVE_QUEUES`] queues for a burst of responses.
@@ -22,6 +22,8 @@ use crate::Stream;
 
 const HEADER_BYTES: usize = Framing::<Bincode>::HEADER_BYTES;
 const OVERTAKE_BYTES_MAX: usize = 4 << 20;
+/// The largest bulk frame that may use the whole queue: 64 KiB, and the headers around it.
+const SHORT_BYTES_MAX: usize = 65 << 10;
 /// The size of the reserve, in queues.
 const RESERVE_QUEUES: usize = 4;
 /// How much memory an empty queue keeps.
@@ -36,11 +38,18 @@ pub(crate) struct Queue {
     overtaken: usize,
 }
 
-/// How a queue treats a frame.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FrameKind {
-    pub(crate) is_bulk: bool,
-    pub(crate) is_response: bool,
+/// Tells how a queue treats a message.
+pub(crate) struct Classifier<M> {
+    pub(crate) is_bulk: fn(&M) -> bool,
+    pub(crate) is_response: fn(&M) -> bool,
+    /// The message to send instead, if the queue is full.
+    pub(crate) substitute: fn(&M) -> Option<M>,
+}
+
+impl<M> Classifier<M> {
+    /// Treats every message as ordinary.
+    pub(crate) const PLAIN: Self =
+        Self { is_bulk: |_| false, is_response: |_| false, substitute: |_| None };
 }
 
 /// Whether these queues, each limited to `bytes_max`, have left a part of their reserve.
@@ -64,11 +73,16 @@ impl Queue {
         if is_bulk { &mut self.bulk.bytes } else { &mut self.ordinary.bytes }
     }
 
-    /// Whether a frame fits without the reserve.
-    pub(crate) fn has_room(&self, is_bulk: bool, bytes_max: usize) -> bool {
+    /// Whether a frame fits without the reserve. `bytes` measures it, if that is necessary.
+    pub(crate) fn has_room(
+        &self,
+        is_bulk: bool,
+        bytes: impl FnOnce() -> usize,
+        bytes_max: usize,
+    ) -> bool {
         let half = bytes_max / 2;
         if is_bulk {
-            self.len() < half
+            self.len() < half || self.len() < bytes_max && bytes() <= SHORT_BYTES_MAX
         } else {
             self.ordinary.len() + self.bulk.len().min(half) < bytes_max
         }
@@ -265,11 +279,12 @@ mod tests {
     #[test]
     fn bulk_fills_only_half_of_queue() {
         let mut queue = Queue::default();
-        while queue.has_room(true, 10_000) {
+        while queue.has_room(true, || 100_000, 10_000) {
             push(&mut queue, true, 0, 1_000);
         }
         assert!((5_000..6_100).contains(&queue.len()));
-        assert!(queue.has_room(false, 10_000));
+        assert!(queue.has_room(false, || 100_000, 10_000));
+        assert!(queue.has_room(true, || 1_000, 10_000));
     }
 
     #[test]
@@ -283,6 +298,6 @@ mod tests {
 
         let total = queues[0].len() + queues[1].len();
         assert!((50_000..51_100).contains(&total), "{total}");
-        assert!(queues.iter().all(|queue| queue.has_room(false, 10_000)));
+        assert!(queues.iter().all(|queue| queue.has_room(false, || 1_000, 10_000)));
     }
 }

@@ -302,6 +302,7 @@ impl Supervisor {
             handler,
             replica::Message::is_bulk,
             replica::Message::is_response,
+            replica::Message::substitute,
         )
         .map_err(|error| Failure::of_runtime(error, None))?;
         self.queue.runtime.get_or_init(|| runtime);

@@ -8,6 +8,8 @@ use transport::network::Envelope;
 const OVERTAKE_BYTES_MAX: usize = 4 << 20;
 /// The default of `runtime::Config::link_bytes_max`.
 const BYTES_MAX: usize = 64 << 20;
+/// The largest bulk message that may use the whole queue.
+const SHORT_BYTES_MAX: usize = 65 << 10;
 /// What the queues of one node may hold beyond half of their limits, for responses.
 const RESERVE_BYTES: usize = 4 * BYTES_MAX;
 
@@ -18,6 +20,8 @@ pub struct SendQueue<T> {
     pub is_bulk: fn(&T) -> bool,
     /// Whether it may use the reserve of its sender.
     pub is_response: fn(&T) -> bool,
+    /// What a full queue sends instead.
+    pub substitute: fn(&T) -> Option<T>,
 }
 
 /// A message, and its size.
@@ -78,9 +82,9 @@ impl<T> Queue<T> {
     }
 
     /// Whether a message fits without the reserve.
-    pub(super) fn has_room(&self, is_bulk: bool) -> bool {
+    pub(super) fn has_room(&self, is_bulk: bool, bytes: usize) -> bool {
         if is_bulk {
-            self.bytes() < BYTES_MAX / 2
+            self.bytes() < if bytes <= SHORT_BYTES_MAX { BYTES_MAX } else { BYTES_MAX / 2 }
         } else {
             self.ordinary.bytes + self.bulk.bytes.min(BYTES_MAX / 2) < BYTES_MAX
         }

@@ -1,58 +1,59 @@
 //! Overload of a healthy cluster: the table of `testkit::load`, for a service.
 
-use std::fmt;
+use std::any::Any;
+use std::io::Write;
 
-use serde::de::{Deserializer, Visitor};
 use testkit::links::SendQueue;
 use testkit::load::table::{self, Excess, Row};
 use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
 
 use super::*;
+use crate::application::{Application, InMemory, Reply};
 
-/// Counts its writes.
-#[derive(Default, Deserialize, Serialize)]
+/// Counts its writes. Unlike a `Service`, it does not decode them, which would take most of the time.
 struct Counter(u64);
 
-/// A command of this many bytes.
-struct Padding(usize);
-
-impl Serialize for Padding {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&vec![0; self.0])
-    }
-}
-
-impl<'de> Deserialize<'de> for Padding {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_byte_buf(Self(0))
-    }
-}
-
-impl Visitor<'_> for Padding {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("bytes")
+impl Application for Counter {
+    fn state(&self) -> &dyn Any {
+        self
     }
 
-    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Self, E> {
-        Ok(Self(bytes.len()))
-    }
-}
-
-impl Service for Counter {
-    type Command = Padding;
-    type Reply = u64;
-
-    fn apply(&mut self, _: Padding, _: crate::Context) -> u64 {
+    fn execute(&mut self, _: &[u8], _: crate::Context) -> Result<Reply, Halt> {
         self.0 += 1;
-        self.0
+        Ok(codec::encode(&self.0))
+    }
+
+    fn timer(&self) -> Option<Duration> {
+        None
+    }
+
+    fn fire_timer(&mut self, _: crate::Context) -> Result<(), Halt> {
+        Ok(())
     }
 }
 
-/// A service with its default settings. Writes of one size share their encoded command.
+impl InMemory for Counter {
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
+
+    fn save(&self, writer: &mut dyn Write) -> Result<(), String> {
+        codec::write(&self.0, writer)
+    }
+
+    fn custom_digest(&self) -> Option<u64> {
+        Some(self.0)
+    }
+}
+
+const COUNTER: Kind = Kind::Memory {
+    new: || Box::new(Counter(0)),
+    load: |reader| Ok(Box::new(Counter(codec::read(reader)?))),
+};
+
+/// A service with its default settings. Writes of one size share their command.
 #[derive(Default)]
-struct Counters(BTreeMap<usize, Operation>);
+struct Counters(BTreeMap<usize, Bytes>);
 
 impl Subject for Counters {
     type Node = Server;
@@ -61,12 +62,13 @@ impl Subject for Counters {
     const SEND_QUEUE: SendQueue<MessageOf<StateMachine>> = SendQueue {
         is_bulk: replica::Message::is_bulk,
         is_response: replica::Message::is_response,
+        substitute: replica::Message::substitute,
     };
 
     fn config(&self, id: NodeId, voters: &[NodeId], election_timeout: Duration) -> Settings {
         let raft = raft_core::Config::new(id, voters.iter().copied()).unwrap();
         Settings {
-            build: Build::of::<Counter>(),
+            build: Build { kind: COUNTER, ..Build::of::<Old>() },
             raft: raft.timeouts(election_timeout / 5, election_timeout).unwrap(),
             address: format!("{id}:1"),
             limits: Limits::default(),
@@ -78,8 +80,8 @@ impl Subject for Counters {
     fn request(&mut self, id: RequestId, work: Work) -> Request {
         let operation = match work {
             Work::Write { bytes, .. } => {
-                let encode = || Operation::write::<Counter>(None, &Padding(bytes)).unwrap();
-                self.0.entry(bytes).or_insert_with(encode).clone()
+                let command = self.0.entry(bytes).or_insert_with(|| vec![0; bytes].into()).clone();
+                Operation::Write { command, required_version: 1, key: None }
             }
             Work::Read { .. } => Operation::Read(Query(Arc::new(|_| Bytes::default()))),
             Work::Remove(node) => Operation::Remove(node),
