@@ -28,7 +28,7 @@ const WARM_UP: Duration = Duration::from_secs(5);
 const ATTEMPTS_MAX: u32 = 3;
 
 /// A replicated service under test.
-pub trait Subject {
+pub trait Subject: 'static {
     /// One of its nodes.
     type Node: Recover<Message: Serialize, Record: Clone + Serialize>;
 
@@ -238,8 +238,7 @@ impl<S: Subject> Testbed<S> {
 
         let latency = hardware.round_trip / 2;
         let shape = Shape { latency, ..Shape::new(Sharing::Separate, hardware.mbit_per_second) };
-        let links = Links::new(cluster, shape, |message| encoded_bytes(message))
-            .with_send_queue(S::SEND_QUEUE);
+        let links = Links::new(cluster, shape, encoded_bytes).with_send_queue(S::SEND_QUEUE);
         let mut testbed = Self {
             subject,
             hardware,
