@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What [`cpu_ns`] measures on this system, for labels such as "CPU time".
+/// The clock that [`cpu_ns`] reads on this system, for labels such as "CPU time".
 pub const CLOCK: &str = if cfg!(unix) { "CPU" } else { "wall" };
 
 /// The CPU time and allocations of a measured run.

@@ -173,7 +173,7 @@ pub struct Answer<R> {
     pub(crate) allowance: Unhashed<Allowance>,
 }
 
-/// What a leader reports about a forwarded request before its response: see `routes::backlog`.
+/// A leader's report on a forwarded request before its response: see `routes::backlog`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Notice {
     /// The request waits for a change of the state.

@@ -75,7 +75,7 @@ pub(crate) enum Path {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Pass {
     room: Room,
-    /// What it counts in its window or queue.
+    /// Its charge against its window or queue.
     charge: Charge,
     /// When it last took room.
     pub(super) started: Time,

@@ -25,7 +25,7 @@ const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// processor small, however many requests wait.
 const PAUSE_NS_PER_REQUEST: u64 = 2_000;
 
-/// What the timers of all requests depend on.
+/// The state that the timers of all requests depend on.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct View {
     term: u64,

@@ -85,7 +85,7 @@ impl ReplyRates {
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct ReplySizes(BTreeMap<ReplyGroup, usize>);
 
-/// What requests with similar replies usually have in common.
+/// The traits that requests with similar replies usually share.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct ReplyGroup {
     request_bytes: u32,
@@ -115,7 +115,7 @@ impl ReplySizes {
         }
     }
 
-    /// What the expected reply counts in a window. That is less than its size, because a wrong
+    /// The expected reply's charge against a window. It is less than its size, because a wrong
     /// estimate makes a request with a short reply wait, and the default window's 20 MiB of replies
     /// still fit into a send queue.
     #[inline]

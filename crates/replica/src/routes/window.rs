@@ -58,7 +58,7 @@ pub(super) struct Load {
     pub(super) bytes: usize,
 }
 
-/// What a request counts in a window.
+/// A request's charge against a window.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Charge {
     bytes: u32,

@@ -72,7 +72,7 @@ impl Flood {
     }
 }
 
-/// What decides whether a run without faults may have an unknown outcome.
+/// The facts that decide whether a run without faults may have an unknown outcome.
 #[derive(Default)]
 pub(super) struct Stability {
     /// The first leader that any node has known.
