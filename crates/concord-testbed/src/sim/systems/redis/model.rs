@@ -26,7 +26,7 @@ use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
 use super::interactions::Interactions;
 use super::keys::{KeySet, Keys};
-use super::overload::Stability;
+use super::overload::{QUEUE_WAIT_MIN, Stability};
 use super::replies::would_block;
 use super::wakeups::{can_be_served, next_attempt};
 
@@ -98,9 +98,8 @@ pub(super) struct Model {
     pub(super) interactions: Interactions,
     /// Whether the faults have ended, and the repairs have not begun.
     pub(super) is_under_load: bool,
-    /// Whether a command can be oversized, and cannot be rejected for waiting before a leader has
-    /// checked its size.
     has_small_limit: bool,
+    has_tiny_window: bool,
     pub(super) stability: Stability,
     pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
@@ -163,7 +162,8 @@ impl Model {
             effects: Effects::new(features),
             interactions: Interactions::default(),
             is_under_load: false,
-            has_small_limit: features.large_values && features.window_bytes.is_none(),
+            has_small_limit: features.large_values,
+            has_tiny_window: features.window_bytes.is_some(),
             stability: Stability::default(),
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
@@ -401,7 +401,9 @@ impl Model {
                 self.situations.add(coverage::OVERLOADED, (refusal == Refusal::Overloaded).into());
                 let is_oversized =
                     self.has_small_limit && tracked.calls.bytes_len() > COMMAND_BYTES_MAX;
-                if refusal == Refusal::Overloaded && is_oversized {
+                // A request that has timed out in a queue has not reached the check of its size.
+                let has_waited = self.has_tiny_window && tracked.sent + QUEUE_WAIT_MIN <= now;
+                if refusal == Refusal::Overloaded && is_oversized && !has_waited {
                     return Err(
                         tracked.violation("retry", "is too large, but gets a retryable error")
                     );

@@ -16,6 +16,10 @@ use transport::{FinalEvent, NodeId};
 pub(super) const FLOOD_WRITES: usize = 60;
 const FLOOD_STEP: Duration = Duration::from_millis(150);
 
+/// The least time after which a queue rejects a request: half of a leader's timeout for a forwarded
+/// one, less the drift of its clock.
+pub(super) const QUEUE_WAIT_MIN: Duration = Duration::from_millis(1_500);
+
 pub(super) struct Flood {
     /// The numbers of its requests.
     requests: Range<u64>,
