@@ -531,6 +531,7 @@ mod with_serde {
     use super::{Batch, Command, Entries, EntriesError, Index, Term, Vec};
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use transport::Separate;
 
     #[derive(Serialize)]
     #[serde(rename = "Batch")]
@@ -545,7 +546,8 @@ mod with_serde {
     struct BatchParts<T> {
         term: Term,
         first: Index,
-        commands: Option<Vec<T>>,
+        /// Each command has been verified alone, so the codec's limits must apply to each.
+        commands: Option<Vec<Separate<T>>>,
     }
 
     impl<T: Serialize> Serialize for Batch<T> {
@@ -564,7 +566,9 @@ mod with_serde {
             let BatchParts { term, first, commands } = BatchParts::deserialize(deserializer)?;
             let bad = || D::Error::custom(EntriesError::BadBatch);
             match commands {
-                Some(commands) => Self::commands(term, first, commands).ok_or_else(bad),
+                Some(commands) => {
+                    Self::commands(term, first, commands.into_iter().map(|it| it.0)).ok_or_else(bad)
+                }
                 None if first == Index(0) || first == Index(u64::MAX) => Err(bad()),
                 None => Ok(Self::blank(term, first)),
             }

@@ -62,7 +62,7 @@ pub trait Codec {
 ///   large allocation.
 /// - Values nest at most 128 levels deep, so recursive types cannot overflow the stack.
 /// - A body may contain at most 65,536 zero-sized elements (as in `Vec<()>`), so a declared length
-///   cannot cause an unbounded loop.
+///   cannot cause an unbounded loop. Each Raft command has that limit to itself.
 ///
 /// Like bincode itself it does not support serde's `flatten`, `untagged`, internally tagged enums
 /// and fields that are skipped in one direction or by a condition. [`verify`](Self::verify) detects

@@ -18,6 +18,7 @@ mod long_steps;
 mod on_runtime;
 mod paper;
 mod persistent_machine;
+mod promotion;
 mod quorums;
 mod recovery;
 mod regressions;

@@ -1,14 +1,18 @@
 //! Serde round trips of messages and records, and rejection of invalid values.
 #![cfg(feature = "serde")]
 
+use std::time::Duration;
+
 use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use raft_core::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
 use raft_core::{
-    Batch, Event, Index, Members, Message, Outcome, Position, Record, Refusal, Request, Term,
+    Batch, Config, Event, Index, Members, Message, Outcome, Position, Raft, Record, Refusal,
+    Request, Term,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec};
 use transport::{NodeId, RequestId, Token};
 
@@ -205,8 +209,8 @@ fn decoding_random_bytes_never_panics() {
 #[test]
 fn status_serializes_with_peer_progress() {
     let voters = [1, 2].map(NodeId);
-    let config = |id| raft_core::Config::new(id, voters).unwrap();
-    let cluster = transport::cluster::Cluster::<raft_core::Raft<u64>>::new(voters, config);
+    let config = |id| Config::new(id, voters).unwrap();
+    let cluster = Cluster::<Raft<u64>>::new(voters, config);
     let mut cluster = cluster.start().unwrap();
     cluster.wake(NodeId(1)).unwrap();
     cluster.settle().unwrap();
@@ -216,4 +220,49 @@ fn status_serializes_with_peer_progress() {
     assert_eq!(json["commit"], 1);
     assert_eq!(json["peers"][0]["id"], 2);
     assert_eq!(json["peers"][0]["state"], "Streaming");
+}
+
+#[derive(Clone, Debug, serde::Deserialize, PartialEq, Serialize)]
+struct Tokens(Vec<()>);
+
+impl raft_core::Command for Tokens {}
+
+#[test]
+fn commands_that_decode_alone_decode_in_a_batch() {
+    let decode = |counts: &[usize]| {
+        let commands = counts.iter().map(|&count| Tokens(vec![(); count]));
+        let record = Record::Append(Batch::commands(Term(1), Index(1), commands).unwrap());
+        let mut bytes = Vec::new();
+        Bincode.encode(&record, &mut bytes, 1 << 20).unwrap();
+        Bincode.decode(&bytes).is_ok_and(|decoded: Record<Tokens>| decoded == record)
+    };
+    assert!(decode(&[65_536, 1, 65_536]));
+    assert!(decode(&[1_000; 500]));
+    assert!(!decode(&[1, 65_537]));
+}
+
+#[test]
+fn batch_of_zero_sized_commands_is_bounded() {
+    let mut bytes = Vec::new();
+    Bincode.encode(&(Term(1), Index(1), Some(1_u64 << 60)), &mut bytes, 100).unwrap();
+    assert!(Bincode.decode::<Batch<()>>(&bytes).is_err());
+}
+
+#[test]
+fn zero_sized_commands_are_stored_in_batches_that_decode() {
+    const COUNT: u64 = 70_000;
+    let id = NodeId(1);
+    let config = Config::new(id, [id]).unwrap().append_entries_max(1 << 20).unwrap();
+    let config = config.requests_max(1 << 20).unwrap();
+    let mut cluster = Cluster::<Raft<()>>::new([id], |_| config.clone()).start().unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+
+    for number in 0..COUNT {
+        cluster.request(id, Request::Propose { id: RequestId(number), command: () }).unwrap();
+    }
+    cluster.settle().unwrap();
+
+    let log = cluster.running(id).unwrap().log();
+    assert!(log.last().index.0 > COUNT);
+    assert!(log.batches().iter().all(round_trips));
 }

@@ -7,12 +7,14 @@
 //! - strings and byte strings are borrowed from the input first, then copied;
 //! - the size hint of a sequence or map is at most the number of bytes left;
 //! - values nest at most [`DEPTH_MAX`] deep;
-//! - one input may contain at most [`EMPTY_ELEMENTS_MAX`] zero-sized elements.
+//! - one input may contain at most [`EMPTY_ELEMENTS_MAX`] zero-sized elements, and so may each
+//!   [`Separate`](crate::Separate) value in it.
 //!
 //! Numbers are read by bincode's own decoders, so the format has a single definition.
 
 use alloc::format;
 use alloc::string::{String, ToString};
+use core::mem;
 
 use bincode::config::{Configuration, standard};
 use bincode::de::read::{BorrowReader, Reader};
@@ -25,6 +27,7 @@ use serde::de::{
 
 use crate::codec::FrameError;
 use crate::environment::EncodingError;
+use crate::separate;
 
 /// The maximum nesting depth. A struct in a list in an option has depth 3.
 const DEPTH_MAX: u32 = 128;
@@ -239,10 +242,18 @@ impl<'de> Deserializer<'de> for Value<'_, 'de> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(
         self,
-        _name: &'static str,
+        name: &'static str,
         visitor: V,
     ) -> Result<V::Value, DecodeError> {
-        visitor.visit_newtype_struct(self.descend()?)
+        if name != separate::NAME {
+            return visitor.visit_newtype_struct(self.descend()?);
+        }
+
+        let Self { input, depth_left } = self;
+        let outer_left = mem::replace(&mut input.empty_elements_left, EMPTY_ELEMENTS_MAX);
+        let value = visitor.visit_newtype_struct(Value { input, depth_left });
+        input.empty_elements_left = outer_left;
+        value
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DecodeError> {
