@@ -13,8 +13,8 @@ use crate::Machine;
 /// Each change is computed from the leader's latest membership, and succeeds if it has already
 /// taken effect, so it can be retried after any error.
 ///
-/// A membership change always results in majority quorums, also if the cluster was created with
-/// weights or flexible quorums. In such a cluster, request one only while a majority is running.
+/// A change of the voters results in majority quorums, also if the cluster was created with weights
+/// or flexible quorums. A change of the learners keeps the quorums.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ClusterChange {

@@ -24,7 +24,7 @@ use raft_core::status::Peer;
 use transport::{Context, NodeId, Process, Time, Warning};
 
 use super::{Comparisons, Verdict, peers};
-use crate::Message;
+use crate::{Message, successor};
 
 /// How long a diverged leader tries to transfer its leadership.
 const HANDOVER_MAX: Duration = Duration::from_secs(1);
@@ -139,15 +139,11 @@ impl<D> Comparisons<D> {
     /// not diverged. A voter without a verdict is the second choice, because it may have loaded
     /// this node's snapshot.
     pub(super) fn successor<C>(&self, raft: &raft_core::Raft<C>, now: Time) -> Option<NodeId> {
-        let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
-        let can_lead = |peer: &Peer| {
-            let responds = now <= peer.heard + raft.config().election_timeout_min();
-            let has_log = peer.matched >= raft.commit_index();
-            peer.is_voter && responds && has_log && verdict(peer) != Verdict::Diverged
+        let verdict = |node| self.table.verdict_of(node);
+        let rank = |peer: &Peer| {
+            successor::is_ready(raft, peer, now).then(|| verdict(peer.id) == Verdict::Agrees)
         };
-        let candidates = raft.status().peers.into_iter().filter(can_lead);
-        let rank = |peer: &Peer| (verdict(peer) == Verdict::Agrees, peer.matched, peer.heard);
-        candidates.max_by_key(rank).map(|peer| peer.id)
+        successor::choose(raft, |node| verdict(node) == Verdict::Diverged, rank)
     }
 
     /// Whether a diverged node must transfer its leadership now.

@@ -29,6 +29,7 @@ use super::timer::Timer;
 use super::{Replica, ReplicaProcess};
 use crate::Machine;
 use crate::message::Wire;
+use crate::successor::{is_ready, is_responsive};
 
 /// An ignored offer delays proposals by an election timeout, so rounds are rare.
 const ROUND_PAUSE: Duration = Duration::from_secs(10);
@@ -193,7 +194,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let mut voters = self.raft.status().peers;
         voters.retain(|peer| peer.is_voter);
         let voter_count = voters.len() + 1;
-        voters.retain(|peer| self.is_responsive(peer, now) && peer.matched >= *last);
+        voters.retain(|peer| is_responsive(&self.raft, peer, now) && peer.matched >= *last);
 
         let durable = &self.full_disk.durable;
         let votes = voters.len() + usize::from(written <= *durable);
@@ -201,7 +202,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return None;
         }
 
-        voters.retain(|peer| self.can_succeed(peer, now) && !tried.contains(&peer.id));
-        voters.iter().max_by_key(|peer| peer.matched).map(|peer| peer.id)
+        voters.retain(|peer| is_ready(&self.raft, peer, now) && !tried.contains(&peer.id));
+        self.successor_by(|peer| voters.contains(peer).then_some(()))
     }
 }

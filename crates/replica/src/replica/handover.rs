@@ -17,16 +17,17 @@
 //!
 //! Owns [`Handover`]. A handover that begins between steps also sets `wake_at`.
 
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use raft_core::Request;
-use raft_core::status::Peer;
 use transport::{Context, Input, NodeId, Time};
 
 use super::effects::RaftResponse;
 use super::{HANDOVER, Replica, ReplicaProcess, Routed, Timer};
 use crate::Machine;
 use crate::message::{Origin, Wire};
+use crate::successor::is_ready;
 
 /// The maximum duration of a handover, excluding long steps.
 const HANDOVER_MAX: Duration = Duration::from_secs(2);
@@ -112,20 +113,6 @@ impl<M: Machine, W> Replica<M, W> {
         self.handover.is_some()
     }
 
-    /// Whether a peer has responded within the election timeout.
-    pub(super) fn is_responsive(&self, peer: &Peer, now: Time) -> bool {
-        now <= peer.heard + self.raft.config().election_timeout_min()
-    }
-
-    /// Whether a peer could take over at once.
-    pub(super) fn can_succeed(&self, peer: &Peer, now: Time) -> bool {
-        let has_log = peer.matched >= self.raft.commit_index();
-        peer.is_voter
-            && has_log
-            && self.is_responsive(peer, now)
-            && !self.machine.has_diverged(peer.id)
-    }
-
     /// Begins a handover that tries one voter once.
     pub(super) const fn offer_leadership(&mut self, voter: NodeId) {
         self.handover = Some(Handover::new(Target::Only(voter)));
@@ -208,10 +195,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// The next responsive and caught-up voter after `last`, in the cyclic order of their IDs.
     fn other_successor(&self, last: Option<NodeId>, now: Time) -> Option<NodeId> {
-        let peers = self.raft.status().peers.into_iter();
-        let ids = peers.filter(|peer| self.can_succeed(peer, now)).map(|peer| peer.id);
-        // `false` sorts first, so the IDs after `last` precede the others.
-        ids.min_by_key(|&id| (Some(id) <= last, id))
+        let rank = |id| (Some(id) > last, Reverse(id));
+        self.successor_by(|peer| is_ready(&self.raft, peer, now).then_some(rank(peer.id)))
     }
 
     fn has_busy_follower(&self, now: Time) -> bool {

@@ -19,8 +19,8 @@
 //! - A rejected change has appended nothing.
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
-//! - Every planned membership has majority quorums, which the probe assumes. So even adding a learner
-//!   replaces weighted or flexible quorums by majorities, without a probe.
+//! - A change that keeps the voters keeps their quorum system. Any other leads to majority quorums,
+//!   which the probe assumes.
 //! - A `Join` is decided only when the machine has applied every committed removal.
 //!
 //! # Timeout
@@ -35,7 +35,6 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use core::cmp::Reverse;
 use core::time::Duration;
 
 use raft_core::status::{Peer, PeerState};
@@ -43,7 +42,7 @@ use raft_core::{Index, Members, Raft, Term};
 use transport::{Context, NodeId, Process, Time};
 
 use super::{Replica, Timer};
-use crate::{ChangeReply, ClusterChange, Machine, Plan, Rejection};
+use crate::{ChangeReply, ClusterChange, Machine, Plan, Rejection, successor};
 
 /// How long a member may take to respond before it counts as down. The election timeout is used if
 /// it is longer.
@@ -188,9 +187,12 @@ impl<M: Machine, W> Replica<M, W> {
     /// the voter that responded most recently. Valid only on the leader.
     #[must_use]
     pub fn successor(&self) -> Option<NodeId> {
-        let peers = self.raft.status().peers.into_iter();
-        let eligible = peers.filter(|peer| peer.is_voter && !self.machine.has_diverged(peer.id));
-        eligible.max_by_key(|peer| (peer.matched, peer.heard, Reverse(peer.id))).map(|peer| peer.id)
+        self.successor_by(|_| Some(()))
+    }
+
+    /// The voter with the greatest rank that has not diverged: see [`successor::choose`].
+    pub(super) fn successor_by<K: Ord>(&self, rank: impl Fn(&Peer) -> Option<K>) -> Option<NodeId> {
+        successor::choose(&self.raft, |node| self.machine.has_diverged(node), rank)
     }
 
     /// Plans a change at the leader. Returns `None` if the request must be planned again soon.
@@ -273,7 +275,11 @@ impl<M: Machine, W> Replica<M, W> {
 
         // Even an unchanged membership goes through Raft: it may be uncommitted, or this leader
         // may have been deposed.
-        let members = Members::majority(roles.voters);
+        let members = if changes_voters {
+            Members::majority(roles.voters)
+        } else {
+            Members::new(current.voters().clone())
+        };
         let members = members.and_then(|members| members.with_learners(roles.learners));
         members.map(Decision::Change).map_err(Rejection::Members)
     }

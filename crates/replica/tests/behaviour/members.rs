@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use raft_core::quorum::QuorumSystem;
 use raft_core::{Command, Index, Raft};
 use replica::ClusterChange::{AddLearner, Join, Promote, RaiseVersion, Remove, Transfer};
 use replica::{
     ChangeReply, ClusterChange, Config, Event, Machine, Message, MessageOf, Plan, Readiness,
     Rejection, Released, Request, Routed, Rule, StartupPhase, StartupQueue,
 };
+use testkit::links::{Links, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, Process, RequestId, Time};
 
@@ -27,12 +29,14 @@ struct Counter {
     diverged: Vec<NodeId>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 enum Call {
     Count,
     Address,
     Rule(Rule),
     Change(ClusterChange),
+    /// A transfer that the machine plans itself.
+    Resign,
 }
 
 impl Command for Call {}
@@ -43,7 +47,7 @@ impl Machine for Counter {
     type Reply = Result<(), Rejection>;
 
     fn plan(&self, call: &Call, _: Time, _: &Raft<Call>) -> Plan<Self> {
-        Plan::Write(call.clone())
+        if *call == Call::Resign { Plan::Transfer(None, Ok(())) } else { Plan::Write(call.clone()) }
     }
 
     fn cluster_change(&self, call: &Call) -> Option<(ClusterChange, ChangeReply<Self>)> {
@@ -224,6 +228,60 @@ fn crashed_learner_is_not_promoted() {
     assert_eq!(test.change(Promote(SPARE)), Err(Rejection::NotCaughtUp(SPARE)));
     test.0.restart(SPARE).unwrap();
     assert_eq!(test.change(Promote(SPARE)), Ok(()));
+}
+
+#[test]
+fn learner_is_promoted_under_small_writes() {
+    let mut test = Test::with(|id| config(id, 0).snapshots(1 << 20, 1 << 30));
+    assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
+    test.0.take_events(ONE);
+    let shape = Shape { latency: SECOND / 25, ..Shape::new(Sharing::Separate, 1_000) };
+    let mut links = Links::new(test.0, shape, |_| 1_000);
+
+    // 15,000 writes a second, with a round trip of 80 ms.
+    let promotion = RequestId(0);
+    for millisecond in 0..1_000 {
+        for _ in 0..15 {
+            links.request(ONE, Request { id: RequestId(1), ask: Call::Count }).unwrap();
+        }
+        if millisecond == 300 {
+            let ask = Call::Change(Promote(SPARE));
+            links.request(ONE, Request { id: promotion, ask }).unwrap();
+        }
+        links.run_for(SECOND / 1_000);
+    }
+    assert!(links.events(ONE).contains(&Event::Done { id: promotion, reply: Ok(()) }));
+}
+
+#[test]
+fn change_of_learners_keeps_weights() {
+    let weights = QuorumSystem::weighted([(ONE, 3), (TWO, 1), (THREE, 1)]).unwrap();
+    let mut test = Test::with(|id| match id {
+        SPARE => config(id, 0),
+        _ => {
+            let raft = config(id, 0).raft().clone().quorums(weights.clone()).unwrap();
+            Config::new(raft, Counter::default())
+        }
+    });
+    test.crash(TWO);
+    test.crash(THREE);
+
+    // The removal of a node that is no member changes nothing.
+    for change in [AddLearner(SPARE), Promote(ONE), Remove(SPARE), Remove(SPARE)] {
+        assert_eq!(test.change(change), Ok(()));
+        assert_eq!(*test.node(ONE).raft().members().unwrap().voters(), weights);
+    }
+}
+
+#[test]
+fn planned_transfer_avoids_diverged_voters() {
+    for (diverged, leader) in [(vec![TWO], THREE), (vec![THREE], TWO), (vec![TWO, THREE], ONE)] {
+        let machine = Counter { diverged, ..Counter::default() };
+        let mut test = Test::with(|id| Config::new(config(id, 0).raft().clone(), machine.clone()));
+        test.submit(ONE, Call::Resign);
+        test.run(SECOND);
+        assert_eq!(test.leader(), leader);
+    }
 }
 
 /// Otherwise, if the next leader overwrites the entry, peers would treat the node as removed.
