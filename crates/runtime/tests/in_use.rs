@@ -1,15 +1,17 @@
 //! A node whose files another program has open, on the real file system of Windows.
 #![cfg(windows)]
 
-use std::convert::Infallible;
+mod common;
+
 use std::fs::{self, File};
 use std::os::windows::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 
+use common::{Step, Store};
 use runtime::{Config, Notice, Runtime};
 use testkit::sockets::{WAIT_MAX, listen, wait};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId};
 
 const SEGMENT_BYTES: u32 = 1 << 16;
 
@@ -18,33 +20,11 @@ const SHARE_MODES: [u32; 3] = [0, 1, 3];
 const SHARE_WRITES: u32 = SHARE_MODES[2];
 
 /// Stores a checkpoint for each request, which fills most of a segment.
-struct Store;
-
-impl Process for Store {
-    type Message = ();
-    type Request = ();
-    type Event = ();
-    type Record = String;
-
-    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        if let Input::Request(()) = input {
-            let keep_from = cx.last_token().next();
-            cx.checkpoint("x".repeat(SEGMENT_BYTES as usize * 3 / 4), keep_from);
-            cx.emit(());
-        }
-    }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
-}
-
-impl Recover for Store {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), _: Vec<Stored<String>>) -> Result<Self, Infallible> {
-        Ok(Self)
+fn step(input: Input<Store>, cx: &mut Context<'_, Store>) {
+    if let Input::Request(_) = input {
+        let keep_from = cx.last_token().next();
+        cx.checkpoint("x".repeat(SEGMENT_BYTES as usize * 3 / 4), keep_from);
+        cx.emit(());
     }
 }
 
@@ -64,12 +44,13 @@ impl Node {
         });
 
         let (sender, events) = mpsc::channel();
-        let runtime = Runtime::start(config, &(), move |()| _ = sender.send(())).unwrap();
+        let runtime =
+            Runtime::start(config, &(step as Step), move |()| _ = sender.send(())).unwrap();
         Self { runtime, events, notices }
     }
 
     fn write(&self) {
-        self.runtime.request(()).unwrap();
+        self.runtime.request(String::new()).unwrap();
         self.events.recv_timeout(WAIT_MAX).unwrap();
     }
 
@@ -111,7 +92,7 @@ fn node_waits_for_held_spare_and_warns() {
         let holder = hold(&spare, share_mode);
 
         node.write();
-        node.runtime.request(()).unwrap();
+        node.runtime.request(String::new()).unwrap();
         node.await_warning("`spare`");
         assert!(node.events.try_recv().is_err() && !node.runtime.is_disk_full());
 

@@ -1,57 +1,37 @@
 //! Backpressure while a rewrite of the log waits.
 #![cfg(unix)]
 
-use std::convert::Infallible;
+mod common;
+
 use std::sync::mpsc;
 use std::time::Duration;
 use std::{fs, iter};
 
+use common::{Step, Store};
 use runtime::{Config, Runtime};
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::environment::Gate;
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId};
 
 /// Stores each request, and reports it at once. Its rewrite exceeds every limit on pending records.
-struct Store;
-
-impl Process for Store {
-    type Message = ();
-    type Request = String;
-    type Event = ();
-    type Record = String;
-
-    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        match input {
-            Input::Start => {
-                cx.persist(String::new());
-                cx.emit(());
-            }
-            Input::Request(text) => {
-                cx.persist(text);
-                cx.emit_early(());
-            }
-            Input::Wake if cx.take_rewrite_request() => {
-                let keep_from = cx.last_token().next();
-                for _ in 0..Gate::<Self>::WAITING_MAX {
-                    cx.persist(String::new());
-                }
-                cx.checkpoint(String::new(), keep_from);
-            }
-            _ => {}
+fn step(input: Input<Store>, cx: &mut Context<'_, Store>) {
+    match input {
+        Input::Start => {
+            cx.persist(String::new());
+            cx.emit(());
         }
-    }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
-}
-
-impl Recover for Store {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), _: Vec<Stored<String>>) -> Result<Self, Infallible> {
-        Ok(Self)
+        Input::Request(text) => {
+            cx.persist(text);
+            cx.emit_early(());
+        }
+        Input::Wake if cx.take_rewrite_request() => {
+            let keep_from = cx.last_token().next();
+            for _ in 0..Gate::<Store>::WAITING_MAX {
+                cx.persist(String::new());
+            }
+            cx.checkpoint(String::new(), keep_from);
+        }
+        _ => {}
     }
 }
 
@@ -61,7 +41,8 @@ fn waiting_rewrite_admits_bounded_backlog() {
     let config = Config::new("test", NodeId(1), directory.path(), listen());
     let config = config.unsynced_bytes_max(10_000).rewrite_lost_log();
     let (sender, events) = mpsc::channel();
-    let node = Runtime::<Store>::start(config, &(), move |()| _ = sender.send(())).unwrap();
+    let node =
+        Runtime::<Store>::start(config, &(step as Step), move |()| _ = sender.send(())).unwrap();
     let receive =
         |count, timeout| iter::from_fn(|| events.recv_timeout(timeout).ok()).take(count).count();
     assert_eq!(receive(1, WAIT_MAX), 1);
