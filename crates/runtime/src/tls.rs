@@ -9,6 +9,9 @@
 //! certificates. Without the feature `tls`, certificates cannot be read and every stream is plain
 //! text.
 
+#[cfg(feature = "tls")]
+mod expiry;
+
 #[cfg_attr(not(feature = "tls"), path = "tls/absent.rs")]
 mod session;
 
@@ -16,7 +19,10 @@ mod stream;
 pub use stream::Stream;
 pub(crate) use stream::notice_silence;
 
-use std::path::Path;
+#[cfg(feature = "tls")]
+mod x509;
+
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::SystemTime;
 
@@ -98,10 +104,20 @@ impl Tls {
         }
     }
 
-    /// The expiry time of this node's certificate, or `None` if it never expires.
+    /// The earliest expiry time among this node's certificate, its intermediates and the authority
+    /// that signs them, or `None` if they never expire.
+    ///
+    /// Other certificates in the files do not count. If an issuer was renewed with the same name and
+    /// key, and both certificates are present, the later one counts.
     #[must_use]
     pub fn expires(&self) -> Option<SystemTime> {
-        self.configs().peers.expires()
+        self.configs().peers.expiry().map(|(time, _)| time)
+    }
+
+    /// The file with the certificate that determines [`expires`](Self::expires).
+    #[must_use]
+    pub fn expiring_file(&self) -> Option<PathBuf> {
+        self.configs().peers.expiry().map(|(_, file)| file.to_owned())
     }
 
     fn configs(&self) -> RwLockReadGuard<'_, Configs> {

@@ -32,7 +32,7 @@ impl Server {
         match *self {}
     }
 
-    pub(super) const fn expires(&self) -> Option<SystemTime> {
+    pub(super) const fn expiry(&self) -> Option<(SystemTime, &Path)> {
         match *self {}
     }
 

@@ -82,7 +82,8 @@ pub(super) fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String
     }
     if let Some(expires) = tls.and_then(Tls::expires) {
         let left = expires.duration_since(SystemTime::now()).unwrap_or_default().as_secs_f64();
-        let help = "Time until the certificate of this node ends. A day has 86400 seconds.";
+        let help = "Time until the certificate of this node ends. A day has 86400 seconds. \
+                    It ends early if an intermediate or its CA does.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
 

@@ -1,0 +1,134 @@
+//! The expiry of a certificate chain: which certificates count, and which file is named.
+#![cfg(feature = "tls")]
+
+use std::fs;
+use std::time::SystemTime;
+
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
+use runtime::Tls;
+
+const CA_FILE: &str = "ca.pem";
+const CHAIN_FILE: &str = "node.pem";
+
+/// A name and a key, for which any number of certificates can be issued.
+struct Subject {
+    params: CertificateParams,
+    key: KeyPair,
+}
+
+impl Subject {
+    fn node() -> Self {
+        let params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+        Self { params, key: KeyPair::generate().unwrap() }
+    }
+
+    fn authority(name: &str) -> Self {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        Self { params, key: KeyPair::generate().unwrap() }
+    }
+
+    /// A certificate in the PEM format that expires at the start of `year`.
+    fn signed_by(&self, issuer: &Self, year: i32) -> String {
+        let mut params = self.params.clone();
+        params.not_after = date_time_ymd(year, 1, 1);
+        let issuer = Issuer::from_params(&issuer.params, &issuer.key);
+        params.signed_by(&self.key, &issuer).unwrap().pem()
+    }
+}
+
+/// A root CA, which signs an intermediate, which signs a node.
+struct Hierarchy {
+    root: Subject,
+    middle: Subject,
+    node: Subject,
+}
+
+impl Hierarchy {
+    fn new() -> Self {
+        let [root, middle] = ["root", "middle"].map(Subject::authority);
+        Self { root, middle, node: Subject::node() }
+    }
+
+    fn root(&self, year: i32) -> String {
+        self.root.signed_by(&self.root, year)
+    }
+
+    fn middle(&self, year: i32) -> String {
+        self.middle.signed_by(&self.root, year)
+    }
+
+    /// Checks the expiry of a node's certificate that lasts until 2500, with the issuers in both orders.
+    #[track_caller]
+    fn expect(&self, authorities: &[String], intermediates: &[String], year: i32, file: &str) {
+        let directory = tempfile::tempdir().unwrap();
+        let [ca, chain, key] = [CA_FILE, CHAIN_FILE, "key"].map(|it| directory.path().join(it));
+        let own = self.node.signed_by(&self.middle, 2_500);
+        fs::write(&key, self.node.key.serialize_pem()).unwrap();
+
+        let (mut authorities, mut intermediates) = (authorities.to_vec(), intermediates.to_vec());
+        for _ in 0..2 {
+            fs::write(&ca, authorities.concat()).unwrap();
+            fs::write(&chain, own.clone() + &intermediates.concat()).unwrap();
+            let tls = Tls::read(&ca, &chain, &key).unwrap();
+            assert_eq!(tls.expires(), Some(SystemTime::from(date_time_ymd(year, 1, 1))));
+            assert_eq!(tls.expiring_file(), Some(directory.path().join(file)));
+
+            authorities.reverse();
+            intermediates.reverse();
+        }
+    }
+}
+
+// https://github.com/cloudfoundry/credhub/issues/377: the reported expiry ignores the CA.
+#[test]
+fn earliest_certificate_of_path_counts() {
+    let it = Hierarchy::new();
+    it.expect(&[it.root(2_700)], &[it.middle(2_600)], 2_500, CHAIN_FILE);
+    it.expect(&[it.root(2_700)], &[it.middle(2_400)], 2_400, CHAIN_FILE);
+    it.expect(&[it.root(2_300)], &[it.middle(2_400)], 2_300, CA_FILE);
+    it.expect(&[it.root(2_001)], &[it.middle(2_400)], 2_001, CA_FILE);
+}
+
+#[test]
+fn other_authorities_do_not_count() {
+    let it = Hierarchy::new();
+    // A rotation may keep the name, and change only the key.
+    for other in ["other", "root"].map(Subject::authority) {
+        for year in [2_001, 2_200, 2_300, 2_900] {
+            let authorities = [other.signed_by(&other, year), it.root(2_300)];
+            it.expect(&authorities, &[it.middle(2_400)], 2_300, CA_FILE);
+            it.expect(&authorities, &[it.middle(2_200)], 2_200, CHAIN_FILE);
+        }
+    }
+}
+
+#[test]
+fn renewed_issuer_replaces_old_one() {
+    let it = Hierarchy::new();
+    for old in [2_001, 2_200] {
+        it.expect(&[it.root(old), it.root(2_300)], &[it.middle(2_400)], 2_300, CA_FILE);
+        it.expect(&[it.root(2_700)], &[it.middle(old), it.middle(2_400)], 2_400, CHAIN_FILE);
+    }
+}
+
+#[test]
+fn unused_certificates_in_chain_do_not_count() {
+    let it = Hierarchy::new();
+    let unused = Subject::authority("unused").signed_by(&it.root, 2_001);
+    it.expect(&[it.root(2_700)], &[unused, it.middle(2_600)], 2_500, CHAIN_FILE);
+
+    // Only the CA file makes a root trusted.
+    it.expect(&[it.root(2_700)], &[it.middle(2_600), it.root(2_001)], 2_500, CHAIN_FILE);
+    it.expect(&[it.root(2_300)], &[it.middle(2_600), it.root(2_700)], 2_300, CA_FILE);
+}
+
+#[test]
+fn trusted_intermediate_and_its_root_count() {
+    let it = Hierarchy::new();
+    it.expect(&[it.middle(2_400)], &[], 2_400, CA_FILE);
+    it.expect(&[it.middle(2_001), it.root(2_700)], &[], 2_001, CA_FILE);
+    it.expect(&[it.middle(2_400), it.root(2_300)], &[], 2_300, CA_FILE);
+    it.expect(&[it.middle(2_400), it.root(2_300)], &[it.middle(2_400)], 2_300, CA_FILE);
+}
