@@ -25,6 +25,16 @@ pub(crate) enum Level {
     Info,
 }
 
+impl Level {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Error => "error",
+            Self::Warning => "warning",
+            Self::Info => "info",
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Journal {
     node: u32,
@@ -58,11 +68,7 @@ impl Journal {
         if level <= self.level {
             let (node, term) = (self.node, self.term.load(Ordering::Relaxed));
             let time = humantime::format_rfc3339_millis(SystemTime::now());
-            let name = match level {
-                Level::Error => "error",
-                Level::Warning => "warning",
-                Level::Info => "info",
-            };
+            let name = level.name();
             log!("{time} node {node} term {term} {name}: {text}");
         }
     }

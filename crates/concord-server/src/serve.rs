@@ -27,6 +27,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig, StartupProbes};
 use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
+use tls::Certificates;
 use topology::{Local, Topology};
 
 use crate::ctl::access::{Access, read_password};
@@ -233,15 +234,16 @@ impl Serve {
 
     fn run_node(&self, stop: &AtomicBool, reload: &AtomicBool) -> Result<Ending, BadInput> {
         // Invalid files must be detected before the node joins.
-        let tls = self.tls.read()?;
+        let certificates = Certificates::read(&self.tls, reload)?;
+        let tls = certificates.tls();
         let password = read_password(self.password_file.as_deref())?;
-        if !self.await_network(stop) {
+        if !self.await_network(&certificates, stop) {
             return Ok(Ending::Holds);
         }
 
         let http = self.listen_for_http()?;
         let probes = http.as_ref().map(StartupProbes::start).transpose()?;
-        let Some(prepared) = self.prepare(tls.as_ref(), stop)? else {
+        let Some(prepared) = self.prepare(&certificates, stop)? else {
             return Ok(Ending::Holds);
         };
         let Prepared { topology, local, clients, links, mut bootstrap } = prepared;
@@ -255,7 +257,7 @@ impl Serve {
         let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
             .step_limit(self.step_limit)
             .on_notice(move |notice| drop(notify.try_send(notice)));
-        if let Some(tls) = &tls {
+        if let Some(tls) = tls {
             runtime = runtime.tls(tls.clone());
         }
         if let Some(id) = self.cluster_id {
@@ -276,7 +278,7 @@ impl Serve {
         let mut contacts = Contacts::new(naming.clone());
         let exit_error =
             |error: &Error, contacts: &Contacts| self.exit_error(error, &topology.own, contacts);
-        let server = Server::start_with_names(config, tls.clone(), naming);
+        let server = Server::start_with_names(config, tls.cloned(), naming);
         let server = server.map_err(|error| exit_error(&error, &contacts))?;
         let mut admitted = bootstrap.map(|bootstrap| self.admitted(bootstrap, own.id));
         contacts.refresh(&server);
@@ -290,15 +292,16 @@ impl Serve {
             note!("connect with: redis-cli -p {port}{tls}");
         }
         if self.is_joining() {
-            self.promote(&topology)?;
+            self.promote(&topology, tls)?;
         }
 
         let listed = if self.is_joining() || admitted.is_some() { &[][..] } else { &members };
-        let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
+        let mut watch = watch::Watch::new(&journal, tls.cloned(), listed);
+        let ip = own.peer_address.ip();
         while server.runtime().is_running() && !stop.load(Ordering::Relaxed) {
             std::thread::sleep(PAUSE);
-            if reload.swap(false, Ordering::Relaxed) {
-                watch.renewed(self.tls.renew(tls.as_ref(), &topology.own, own.peer_address.ip()));
+            if let Some((level, text)) = certificates.poll(Some((&topology.own, ip))) {
+                watch.renewed(level, &text);
             }
             if let Some(admitted) = &mut admitted {
                 admitted.poll(&server);
@@ -349,15 +352,20 @@ impl Serve {
     }
 
     /// The credentials with which this node is a client of other members.
-    fn access(&self) -> Result<Access, BadInput> {
-        Access::read(self.password_file.as_deref(), self.tls.authority())
+    fn access(&self, tls: Option<&Tls>) -> Result<Access, BadInput> {
+        Ok(Access::read(self.password_file.as_deref(), None)?.with_node_tls(tls))
     }
 
     /// Determines the topology, and binds the ports. Returns `None` if a signal interrupts the wait
     /// for an ID.
-    fn prepare(&self, tls: Option<&Tls>, stop: &AtomicBool) -> Result<Option<Prepared>, BadInput> {
+    fn prepare(
+        &self,
+        certificates: &Certificates<'_>,
+        stop: &AtomicBool,
+    ) -> Result<Option<Prepared>, BadInput> {
+        let tls = certificates.tls();
         if self.initial_members.is_empty() {
-            let Some(topology) = self.topology(tls, stop)? else { return Ok(None) };
+            let Some(topology) = self.topology(certificates, stop)? else { return Ok(None) };
             let local = self.local(&topology.own, tls)?;
             local.warn_of_loopback(&topology.own);
             // The client port comes first, so that an error names the port that the operator gave.
@@ -373,7 +381,9 @@ impl Serve {
         // of hanging.
         drop(listener::listen(local.bound.client_address)?);
         let links = self.listen_for_peers(&local)?;
-        let Some((topology, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
+        let Some((topology, bootstrap)) =
+            self.bootstrap(names, &local, &links, certificates, stop)?
+        else {
             return Ok(None);
         };
         let clients = listener::listen(local.bound.client_address)?;

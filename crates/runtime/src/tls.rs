@@ -120,6 +120,12 @@ impl Tls {
         self.configs().peers.expiry().map(|(_, file)| file.to_owned())
     }
 
+    /// A client that accepts the servers of the current authority.
+    #[must_use]
+    pub fn client(&self) -> TlsClient {
+        self.configs().dialling.clone()
+    }
+
     fn configs(&self) -> RwLockReadGuard<'_, Configs> {
         self.configs.read().unwrap_or_else(PoisonError::into_inner)
     }

@@ -5,7 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::time::Duration;
 
-use runtime::{Stream, TlsClient};
+use runtime::{Stream, Tls, TlsClient};
 
 use super::address::resolve;
 use super::client::Client;
@@ -22,6 +22,8 @@ pub(crate) struct Access {
     user: Option<String>,
     password: Option<String>,
     tls: Option<TlsClient>,
+    /// The certificates of this node, which take the place of `tls` and can be reloaded.
+    node_tls: Option<Tls>,
     /// An address, and the name against which its certificate is verified.
     tls_name: Option<(String, String)>,
 }
@@ -34,7 +36,18 @@ impl Access {
     ) -> Result<Self, BadInput> {
         let tls = authority.map(TlsClient::read).transpose();
         let password = read_password(password)?;
-        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
+        Ok(Self {
+            user: None,
+            password,
+            tls: tls.map_err(BadInput::new)?,
+            node_tls: None,
+            tls_name: None,
+        })
+    }
+
+    /// Trusts the CA that this node has at the time of each connection.
+    pub(crate) fn with_node_tls(self, tls: Option<&Tls>) -> Self {
+        Self { node_tls: tls.cloned(), ..self }
     }
 
     /// Enables TLS if a file is given. Its certificates are trusted as CAs, or as pinned server
@@ -59,6 +72,8 @@ impl Access {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let renamed = self.tls_name.as_ref().filter(|(renamed, _)| renamed == address);
         let host = renamed.map_or(host, |(_, name)| name);
+        let tls = self.node_tls.as_ref().map(Tls::client).or_else(|| self.tls.clone());
+
         let mut last = Error::other("the name has no address");
         for address in resolve(address)? {
             match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
@@ -66,7 +81,7 @@ impl Access {
                     stream.set_read_timeout(Some(TIMEOUT))?;
                     stream.set_write_timeout(Some(TIMEOUT))?;
                     stream.set_nodelay(true)?;
-                    let mut client = Client::new(Stream::connect(stream, self.tls.as_ref(), host)?);
+                    let mut client = Client::new(Stream::connect(stream, tls.as_ref(), host)?);
                     if let Some(password) = &self.password {
                         client.authenticate(self.user.as_deref(), password)?;
                     }

@@ -10,6 +10,7 @@ use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 
 use super::{PAUSE, Serve, join, member};
+use crate::ctl::access::Access;
 use crate::ctl::client::Client;
 use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
@@ -249,7 +250,8 @@ impl Serve {
     }
 
     fn client(&self, server: &str) -> Option<Client> {
-        self.access().ok()?.connect(server).ok()
+        let access = Access::read(self.password_file.as_deref(), self.tls.authority());
+        access.ok()?.connect(server).ok()
     }
 
     fn cluster_of(&self, server: &str) -> Option<NonZeroU64> {

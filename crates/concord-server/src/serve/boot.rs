@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use redis_machine::Endpoint;
 use transport::NodeId;
 
+use super::tls::Certificates;
 use super::{PAUSE, Serve, member};
 use crate::ctl::address::resolve;
 use crate::say::{log, note};
@@ -61,9 +62,14 @@ impl Serve {
     /// which it listens. Returns `false` if a signal interrupts the wait.
     ///
     /// Malformed options are left to the code that uses them.
-    pub(super) fn await_network(&self, stop: &AtomicBool) -> bool {
+    pub(super) fn await_network(&self, certificates: &Certificates<'_>, stop: &AtomicBool) -> bool {
         let mut has_waited = false;
-        if wait(stop, || self.check_network().inspect_err(|_| has_waited = true)).is_none() {
+        let attempt = || {
+            // The certificate is checked against this node's address once that resolves.
+            certificates.poll_and_log(None);
+            self.check_network().inspect_err(|_| has_waited = true)
+        };
+        if wait(stop, attempt).is_none() {
             return false;
         }
 

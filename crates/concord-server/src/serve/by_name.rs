@@ -5,11 +5,11 @@ use std::net::TcpListener;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis_machine::{Endpoint, Server};
-use runtime::Tls;
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use transport::{NodeId, Warning};
 
-use super::topology::Topology;
+use super::tls::Certificates;
+use super::topology::{Local, Topology};
 use super::{Serve, advice, member};
 use crate::exit::BadInput;
 use crate::say::{log, note};
@@ -52,8 +52,9 @@ impl Serve {
     pub(super) fn bootstrap(
         &self,
         (own, listed): (Endpoint, Vec<String>),
+        local: &Local,
         links: &TcpListener,
-        tls: Option<&Tls>,
+        certificates: &Certificates<'_>,
         stop: &AtomicBool,
     ) -> Result<Option<(Topology, Bootstrap)>, BadInput> {
         let peer = |text: &str| {
@@ -65,7 +66,7 @@ impl Serve {
             address.clone(),
             listed,
             &self.data,
-            tls.cloned(),
+            certificates.tls().cloned(),
             peer,
         )?;
         if let Some(id) = self.cluster_id {
@@ -79,6 +80,7 @@ impl Serve {
             if let Some(warning) = warning {
                 log!("warning: {}", advice::with_steps(&warning));
             }
+            certificates.poll_and_log(Some((&own, local.resolved.peer_address.ip())));
             !stop.load(Ordering::Relaxed)
         };
         let Some(assignment) = bootstrap.wait_with_warnings(links, &mut proceed)? else {

@@ -30,6 +30,7 @@ use runtime::{DataDirectory, StoppedLog, Tls};
 use saved::Saved;
 pub(super) use saved::{file, read_toml};
 
+use super::tls::Certificates;
 use super::topology::{Local, Topology};
 use super::{Serve, boot, member};
 use crate::ctl::client::Client;
@@ -46,19 +47,20 @@ impl Serve {
         &self,
         contact: &str,
         own: &Endpoint,
-        tls: Option<&Tls>,
+        certificates: &Certificates<'_>,
         stop: &AtomicBool,
     ) -> Result<Option<Topology>, BadInput> {
         if has_log(&self.data) {
             return Err(self.used_directory("already has the log of a node"));
         }
 
-        let local = self.local(own, tls)?;
-        let access = self.access()?;
+        let local = self.local(own, certificates.tls())?;
+        let access = self.access(certificates.tls())?;
         let data = DataDirectory::new(&self.data);
         // A volume can also appear where there was no directory.
         let is_replaced = || data.is_lost() || has_log(&self.data);
         let attempt = || {
+            certificates.poll_and_log(Some((own, local.resolved.peer_address.ip())));
             let mut client = access.connect(contact)?;
             identity::expect(&mut client, self.cluster_id)?;
             Ok((identity::of(&mut client)?, reserve(&mut client, own, &local)?))
@@ -92,8 +94,8 @@ impl Serve {
     }
 
     /// Fails if a node that already has an ID is configured to join a different cluster.
-    pub(super) fn check_contact(&self, contact: &str) -> Result<(), BadInput> {
-        let access = self.access()?;
+    pub(super) fn check_contact(&self, contact: &str, tls: Option<&Tls>) -> Result<(), BadInput> {
+        let access = self.access(tls)?;
         let saved = Saved::read(&self.data).unwrap_or_default();
         if saved.contact.is_none() && !has_log(&self.data) {
             // No cluster depends on this node yet, so it is safe to exit because of a wrong option.

@@ -5,12 +5,15 @@
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis_machine::Endpoint;
 use runtime::Tls;
 
 use super::member;
 use crate::exit::BadInput;
+use crate::journal::Level;
+use crate::say::log;
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Files {
@@ -26,6 +29,16 @@ pub(super) struct Files {
     tls_key: Option<PathBuf>,
 }
 
+/// The certificates in use, which SIGHUP reloads.
+pub(super) struct Certificates<'a> {
+    files: &'a Files,
+    tls: Option<Tls>,
+    has_signal: &'a AtomicBool,
+}
+
+/// This node's address, and the IP address to which it resolves.
+type Address<'a> = (&'a Endpoint, IpAddr);
+
 impl Files {
     /// Reads the files. `None` means that TLS is off.
     pub(super) fn read(&self) -> Result<Option<Tls>, BadInput> {
@@ -34,21 +47,6 @@ impl Files {
         };
         let tls = Tls::read(authority, certificate, key);
         tls.map(|tls| Some(tls.accept_ip_certificates())).map_err(BadInput::new)
-    }
-
-    /// Reloads the files into `tls`. Returns `false` if TLS is off.
-    pub(super) fn renew(
-        &self,
-        tls: Option<&Tls>,
-        own: &Endpoint,
-        ip: IpAddr,
-    ) -> Result<bool, BadInput> {
-        let (Some(tls), Some(new)) = (tls, self.read()?) else {
-            return Ok(false);
-        };
-        check(&new, own, ip)?;
-        tls.replace(&new);
-        Ok(true)
     }
 
     pub(super) fn authority(&self) -> Option<&Path> {
@@ -70,6 +68,50 @@ impl Files {
 
     fn all(&self) -> Option<[&Path; 3]> {
         Some([self.tls_ca.as_deref()?, self.tls_cert.as_deref()?, self.tls_key.as_deref()?])
+    }
+}
+
+impl<'a> Certificates<'a> {
+    pub(super) fn read(files: &'a Files, has_signal: &'a AtomicBool) -> Result<Self, BadInput> {
+        Ok(Self { files, tls: files.read()?, has_signal })
+    }
+
+    /// `None` means that TLS is off.
+    pub(super) const fn tls(&self) -> Option<&Tls> {
+        self.tls.as_ref()
+    }
+
+    /// Reloads the files if SIGHUP has arrived, and returns the line to log. The new certificate must
+    /// be valid for `own`, if that address is known yet.
+    pub(super) fn poll(&self, own: Option<Address<'_>>) -> Option<(Level, String)> {
+        self.has_signal.swap(false, Ordering::Relaxed).then(|| match self.renew(own) {
+            Ok(true) => {
+                (Level::Info, "the certificates were read again: new connections use them".into())
+            }
+            Ok(false) => (Level::Info, "SIGHUP: there are no certificates to read again".into()),
+            Err(error) => {
+                (Level::Error, format!("{error}; the certificates from before stay in use"))
+            }
+        })
+    }
+
+    /// Like [`poll`](Self::poll), for a node that has no ID, and therefore no journal.
+    pub(super) fn poll_and_log(&self, own: Option<Address<'_>>) {
+        if let Some((level, text)) = self.poll(own) {
+            log!("{}: {text}", level.name());
+        }
+    }
+
+    /// Returns `false` if TLS is off.
+    fn renew(&self, own: Option<Address<'_>>) -> Result<bool, BadInput> {
+        let (Some(tls), Some(new)) = (&self.tls, self.files.read()?) else {
+            return Ok(false);
+        };
+        if let Some((own, ip)) = own {
+            check(&new, own, ip)?;
+        }
+        tls.replace(&new);
+        Ok(true)
     }
 }
 

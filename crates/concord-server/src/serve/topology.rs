@@ -11,6 +11,7 @@ use runtime::Tls;
 use transport::NodeId;
 
 use super::listener::listen;
+use super::tls::Certificates;
 use super::{Serve, join, member, tls};
 use crate::exit::BadInput;
 use crate::say::log;
@@ -61,13 +62,13 @@ impl Serve {
     /// signal interrupts the wait for the contact.
     pub(super) fn topology(
         &self,
-        tls: Option<&Tls>,
+        certificates: &Certificates<'_>,
         stop: &AtomicBool,
     ) -> Result<Option<Topology>, BadInput> {
         if self.member.is_empty() {
             let own = self.advertised(NodeId(1), None)?;
             if let Some(contact) = &self.join {
-                return self.begin_join(contact, &own, tls, stop);
+                return self.begin_join(contact, &own, certificates, stop);
             }
             return Ok(Some(Topology { voters: vec![own.id()], members: vec![own.clone()], own }));
         }
@@ -104,7 +105,7 @@ impl Serve {
         listed.clone_from(&own);
 
         if let Some(contact) = &self.join {
-            self.check_contact(contact)?;
+            self.check_contact(contact, certificates.tls())?;
         }
         let voters = members.iter().map(Endpoint::id).filter(|_| !has_joined).collect();
         Ok(Some(Topology { own, members, voters }))

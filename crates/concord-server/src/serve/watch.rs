@@ -10,7 +10,7 @@ use transport::NodeId;
 use transport::sorted::SortedMap;
 
 use super::peers::Peers;
-use crate::journal::Journal;
+use crate::journal::{Journal, Level};
 
 /// How long a link may be down without a warning. A restart takes less.
 const DOWNTIME_MAX: Duration = Duration::from_secs(10);
@@ -187,30 +187,25 @@ impl<'a> Watch<'a> {
 
     fn check_certificate(&mut self) {
         let has_warned = self.renewal.is_some_and(|warned_at| warned_at.elapsed() < DAY);
-        let expires = self.tls.as_ref().and_then(Tls::expires).filter(|_| !has_warned);
-        let left = expires.map(|end| end.duration_since(SystemTime::now()).unwrap_or_default());
-        if let Some(left) = left.filter(|left| *left < RENEWAL) {
+        let Some(tls) = self.tls.as_ref().filter(|_| !has_warned) else { return };
+        let Some((end, file)) = tls.expires().zip(tls.expiring_file()) else { return };
+
+        let left = end.duration_since(SystemTime::now()).unwrap_or_default();
+        if left < RENEWAL {
             self.renewal = Some(Instant::now());
             let days = left.as_secs() / DAY.as_secs();
             let reload = if cfg!(unix) { "send SIGHUP" } else { "restart the node" };
             self.journal.warn(format_args!(
-                "the certificate ends in {days} days: replace the files, and {reload}"
+                "the certificate ends in {days} days: replace the files, and {reload}. The first to expire is in {}",
+                file.display()
             ));
         }
     }
 
     /// Logs the result of reloading the TLS files.
-    pub(super) fn renewed(&mut self, outcome: Result<bool, crate::exit::BadInput>) {
+    pub(super) fn renewed(&mut self, level: Level, text: &str) {
         self.renewal = None;
-        match outcome {
-            Ok(true) => {
-                self.journal.info("the certificates were read again: new connections use them")
-            }
-            Ok(false) => self.journal.info("SIGHUP: there are no certificates to read again"),
-            Err(error) => self
-                .journal
-                .error(format_args!("{error}; the certificates from before stay in use")),
-        }
+        self.journal.write(level, &text);
     }
 }
 

@@ -26,6 +26,8 @@ mod lost;
 mod lost_files;
 mod operators;
 mod recovery;
+#[cfg(unix)]
+mod renewal;
 mod serve;
 mod size;
 mod slow_clients;

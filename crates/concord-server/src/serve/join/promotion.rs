@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use redis_machine::phrases::NOT_EXECUTED;
-use runtime::{DataDirectory, StoppedLog};
+use runtime::{DataDirectory, StoppedLog, Tls};
 
 use super::Saved;
 use crate::ctl::access::Access;
@@ -41,11 +41,15 @@ enum Failure {
 
 impl Serve {
     /// Completes an unfinished join in the background.
-    pub(in crate::serve) fn promote(&self, topology: &Topology) -> Result<(), BadInput> {
+    pub(in crate::serve) fn promote(
+        &self,
+        topology: &Topology,
+        tls: Option<&Tls>,
+    ) -> Result<(), BadInput> {
         let saved = Saved::read(&self.data).unwrap_or_default();
         let Some(contact) = self.join.clone().filter(|_| !saved.has_joined) else { return Ok(()) };
         let promotion = Promotion {
-            access: self.access()?,
+            access: self.access(tls)?,
             contact,
             cluster: self.cluster.clone(),
             cluster_id: self.cluster_id.or(saved.cluster_id),

@@ -84,6 +84,12 @@ impl Node {
         super::wait_for("an exit", || self.process.0.try_wait().expect("a state")).code()
     }
 
+    /// Sends SIGHUP.
+    #[cfg(unix)]
+    pub(crate) fn reload(&self) {
+        super::signal("-HUP", &self.process.0.id().to_string());
+    }
+
     pub(crate) fn request(&self, command: &str) -> String {
         request(self.port, command)
     }
