@@ -21,6 +21,11 @@ const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const DAY: Duration = Duration::from_secs(86_400);
 
+const DISK_FULL: &str = "the disk is full: this node takes no writes until there is room, and \
+    another one leads if it can. If interrupted snapshot transfers have filled a follower's disk, a \
+    restart does not free it: enlarge the volume, or replace the node, but only while the other \
+    members are a healthy majority";
+
 /// A reading of the monotonic clock and the wall clock.
 type Clocks = (Instant, SystemTime);
 
@@ -72,9 +77,7 @@ impl<'a> Watch<'a> {
         let runtime = server.runtime();
         let is_full = runtime.is_disk_full();
         match std::mem::replace(&mut self.is_disk_full, is_full) {
-            false if is_full => self.journal.error(
-                "the disk is full: this node takes no writes until there is room, and another one leads if it can",
-            ),
+            false if is_full => self.journal.error(DISK_FULL),
             true if !is_full => self.journal.info("the disk has room again"),
             _ => {}
         }
@@ -227,6 +230,19 @@ fn list(ids: &[u32]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn full_disk_advice_agrees_with_runbook() {
+        let (_, rest) = include_str!("../../docs/operate.md").split_once("## Disk space").unwrap();
+        let section = rest.split_once("\n## ").unwrap().0.to_lowercase();
+        for advice in [
+            "interrupted snapshot transfers",
+            "enlarge the volume",
+            "replace the node, but only while the other members are a healthy majority",
+        ] {
+            assert!(DISK_FULL.contains(advice) && section.contains(advice), "{advice}");
+        }
+    }
 
     #[test]
     fn distinguishes_clock_step_from_elapsed_time() {

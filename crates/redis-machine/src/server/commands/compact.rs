@@ -21,6 +21,10 @@ use crate::{Calls, Compacting, Node, Replies, Request};
 /// How long to wait for the node. All of its clients are blocked meanwhile.
 const INSPECT_TIMEOUT: Duration = Duration::from_millis(250);
 
+const DISK_FULL: &str = "MISCONF the disk is full: free space, and compact again. If interrupted \
+    snapshot transfers have filled a follower's disk, compaction cannot free it: enlarge the volume, \
+    or replace the node, but only while the other members are a healthy majority";
+
 /// The ID of a request whose only purpose is its log entry. No connection awaits its reply.
 const NO_OP: RequestId = RequestId(u64::MAX - 65);
 
@@ -48,7 +52,7 @@ pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut R
         }
         // Even a complete snapshot may never become durable.
         Ok((Compacting::Done | Compacting::Pending, _)) if runtime.is_disk_full() => {
-            replies.error("MISCONF the disk is full: free space, and compact again");
+            replies.error(DISK_FULL);
         }
         Ok((Compacting::Done, index)) => replies.status(&format!("done {index}")),
         // The index of the snapshot that is being loaded is not known yet.
