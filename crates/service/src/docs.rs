@@ -24,6 +24,7 @@ pub mod disk {}
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
+/// [disk-space]: operations#disk-space
 /// [divergence]: divergence
 ///
 #[doc = include_str!("../docs/monitoring.md")]
