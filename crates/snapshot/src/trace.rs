@@ -57,7 +57,8 @@ pub enum TraceKind {
     Receive {
         /// The sender.
         from: NodeId,
-        /// The number of the sender's step that sent it; 0 if the sender has no slot.
+        /// The number of the sender's step that sent it; 0 if the sender has no slot, or if the
+        /// timestamp was impossible and therefore ignored.
         number: u64,
     },
     /// The local client sent a request.

@@ -9,9 +9,10 @@
 //!    by one.
 //! 2. *Every message carries the clock of the step that sent it*, so a timestamp identifies its
 //!    step.
-//! 3. *An impossible timestamp is rejected*: one with events in an unassigned slot, with more steps
-//!    of this node than it has taken, or with an entry above [`NUMBER_MAX`]. The message is dropped
-//!    and counted, and the clock is unchanged.
+//! 3. *An impossible timestamp is ignored*: one with events in an unassigned slot, with more steps
+//!    of this node than it has taken, or with an entry above [`NUMBER_MAX`]. Its message is still
+//!    delivered, and only entry `i` grows. Correct peers send such timestamps to a node that has
+//!    lost its clock, with its disk or in a restore.
 //!
 //! # Across a crash
 //!
@@ -34,7 +35,7 @@ use alloc::vec::Vec;
 
 use clocks::{ClockError, VectorClock};
 use transport::environment::EffectOf;
-use transport::{Context, Effect, NodeId, Process, Token};
+use transport::{Context, Effect, NodeId, Process, Time, Token, Warning};
 
 use crate::incarnation::NUMBER_MAX;
 use crate::spares::ClockPool;
@@ -43,6 +44,8 @@ use crate::trace::{Stamped, StampedRecord, Trace, TraceError, TraceKind, Traced,
 /// The number of event numbers that one record reserves. The next reservation is made when half are
 /// left, so that early messages rarely wait for it.
 const NUMBERS_RESERVED: u64 = 1 << 20;
+/// The shortest time between two warnings of ignored timestamps: one minute.
+const WARNING_INTERVAL_NS: u64 = 60_000_000_000;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Tracer {
@@ -53,6 +56,8 @@ pub(crate) struct Tracer {
     pub(crate) events_uncounted: u64,
     pub(crate) node: NodeId,
     slot: usize,
+    /// The earliest time for the next warning.
+    warning_at: Time,
     reserved: Reservation,
     spares: ClockPool,
 }
@@ -84,6 +89,7 @@ impl Tracer {
             node,
             slot,
             clock,
+            warning_at: Time::ZERO,
             reserved: Reservation::default(),
             trace: Trace::new(config.events_max),
             spares: ClockPool::new(members.len()),
@@ -121,11 +127,16 @@ impl Tracer {
         Ok(())
     }
 
-    /// Rules 1 and 3: merges the timestamp of a message. Returns `None` if it is rejected.
-    pub(crate) fn receive(&mut self, from: NodeId, stamp: VectorClock) -> Option<TraceKind> {
+    /// Rules 1 and 3: merges the timestamp of a message. An impossible one is ignored.
+    pub(crate) fn receive<P: Process>(
+        &mut self,
+        from: NodeId,
+        stamp: VectorClock,
+        cx: &mut Context<'_, Traced<P>>,
+    ) -> TraceKind {
         if self.accept(&stamp).is_err() {
-            self.stamps_refused = self.stamps_refused.saturating_add(1);
-            return None;
+            self.report_ignored(from, cx);
+            return TraceKind::Receive { from, number: 0 };
         }
 
         let slot = self.members.binary_search(&from);
@@ -134,7 +145,25 @@ impl Tracer {
         if stamp.slots() == self.clock.slots() {
             self.spares.recycle(stamp);
         }
-        Some(TraceKind::Receive { from, number })
+        TraceKind::Receive { from, number }
+    }
+
+    /// Counts an ignored timestamp. After a lost disk every message has one, so few cause a warning.
+    #[cold]
+    fn report_ignored<P: Process>(&mut self, from: NodeId, cx: &mut Context<'_, Traced<P>>) {
+        self.stamps_refused = self.stamps_refused.saturating_add(1);
+        if cx.now() < self.warning_at {
+            return;
+        }
+
+        self.warning_at = cx.now().plus_nanos(WARNING_INTERVAL_NS);
+        let text = format_args!(
+            "ignored an impossible timestamp from {from} ({} so far): messages are delivered, but \
+             traces and `verify_cut` are unreliable; this node may have lost its disk, or been \
+             restored without its clock",
+            self.stamps_refused
+        );
+        cx.warn(Warning::new("timestamp-ignored", text));
     }
 
     fn accept(&mut self, stamp: &VectorClock) -> Result<(), ClockError> {

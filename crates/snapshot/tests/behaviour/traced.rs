@@ -56,31 +56,53 @@ fn each_input_ticks_clock_and_stamps_messages() {
 }
 
 #[test]
-fn invalid_timestamp_drops_only_its_message() {
-    let (mut node, mut effects) = (traced(0), Effects::new());
+fn impossible_timestamp_is_ignored_and_message_delivered() {
+    let config = TracedConfig { events_max: 1, ..config(0) };
+    let mut node = Traced::new(Gossip::new(), &config).expect("a member");
+    let mut effects = Effects::new();
     step(&mut node, &mut effects, Input::Start);
-    let before = node.clone();
 
     let invalid = [
-        message(&[0, 1, 0, 4], 9),
-        message(&[2, 1, 0], 9),
-        message(&[u64::MAX, 1, 0], 9),
+        message(&[2, 1, 0], 8),
+        message(&[NUMBER_MAX, 1, 0], 8),
+        message(&[0, 1, 0, 4], 8),
         // Accepting this would make every later timestamp of n1 look stale.
-        message(&[0, NUMBER_MAX + 1, 0], 9),
-        message(&[0, 0, u64::MAX], 9),
+        message(&[0, NUMBER_MAX + 1, 0], 8),
+        message(&[0, 0, u64::MAX], 8),
     ];
     for (input, refused) in invalid.into_iter().zip(1..) {
-        assert!(step(&mut node, &mut effects, input).is_empty());
+        let output = step(&mut node, &mut effects, input);
+        assert!(matches!(output[..], [Effect::Emit { event: 8, .. }]), "{output:?}");
         assert_eq!(node.stamps_refused(), refused);
-        assert_eq!((node.clock(), node.process()), (before.clock(), before.process()));
+        assert_eq!(node.clock().as_slice(), [1 + refused, 0, 0]);
+        let kind = node.events().last().map(|event| event.kind);
+        assert_eq!(kind, Some(TraceKind::Receive { from: NodeId(1), number: 0 }));
     }
 
     // A clock of a different width is valid if its extra slots are zero.
     for counters in [&[0, 1, 0, 0][..], &[0, 2], &[]] {
         step(&mut node, &mut effects, message(counters, 0));
     }
-    assert_eq!((node.stamps_refused(), node.process().received.len()), (5, 3));
-    assert_eq!(node.clock().as_slice(), [4, 2, 0]);
+    assert_eq!((node.stamps_refused(), node.process().received.len()), (5, 8));
+    assert_eq!(node.clock().as_slice(), [9, 2, 0]);
+}
+
+#[test]
+fn ignored_timestamps_warn_once_a_minute() {
+    let mut node = traced(0);
+    let mut effects = Effects::new();
+    let mut choices = Scripted::default();
+    let mut warned_at = Vec::new();
+    for second in 0..200 {
+        let own_steps = if second < 150 { NUMBER_MAX } else { 0 };
+        let now = Time::from_millis(1_000 * second);
+        let mut warnings = Vec::new();
+        let cx = Context::new(now, now, &mut choices, &mut effects);
+        node.step(message(&[own_steps, 1, 0], 0), &mut cx.with_warnings(&mut warnings));
+        warned_at.extend(warnings.iter().map(|warning| (second, warning.kind)));
+    }
+    assert_eq!(warned_at, [0, 60, 120].map(|second| (second, "timestamp-ignored")));
+    assert_eq!(node.stamps_refused(), 150);
 }
 
 #[test]

@@ -3,4 +3,12 @@
 use super::Change;
 
 /// A release moves these to [`LATER_CHANGES`](super::LATER_CHANGES).
-pub(super) const UNRELEASED_CHANGES: &[Change] = &[];
+pub(super) const UNRELEASED_CHANGES: &[Change] = &[Change {
+    package: "snapshot",
+    reason: "`Traced` delivers a message with an impossible timestamp, and ignores only the timestamp",
+    locations: &[
+        "behaviour::traced::invalid_timestamp_drops_only_its_message",
+        "behaviour::traced::a_stamp_that_cannot_be_true_drops_the_message_and_nothing_else",
+        "traced::a_stamp_that_cannot_be_true_drops_the_message_and_nothing_else",
+    ],
+}];
