@@ -17,7 +17,9 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// for each of `members`.
     ///
     /// `convert` turns the recorded state of a node into the configuration and records from which
-    /// its process recovers.
+    /// its process recovers. For [`Traced`](crate::trace::Traced), include a
+    /// [`StampedRecord`](crate::trace::StampedRecord) with the recorded clock, as the guide to
+    /// snapshots shows.
     ///
     /// Give each restore of a cluster a new `generation`, such as a count or the date, and use the
     /// same one on all nodes and at every restart. The snapshot's ID alone cannot tell restores
