@@ -22,6 +22,7 @@ mod restored;
 mod sim;
 mod slow_links;
 mod small_messages;
+mod stacks;
 mod stored;
 mod traced;
 mod verifier;
