@@ -102,6 +102,8 @@
 //! fingerprints of key ranges, narrow them down to the keys that differ, and merge those in both
 //! directions. A lagging replica receives each key about once, on links from 1 Mbit/s. For that, it
 //! waits for a large page before it turns to another peer: a lost page delays it by 16 ms per kB.
+//! After a slow round trip it also waits longer for a silent peer. That ends within nine minutes
+//! once the link is fast again.
 //!
 //! A replica does not repair a key that may still be queued for the peer, which it checks with a
 //! small probe. Writes have no backpressure: beyond the rate of the links, the replicas lag until
@@ -199,6 +201,8 @@ mod repair;
 
 mod request;
 pub use request::{Event, Refusal, Reply, Request};
+
+mod response_times;
 
 mod responses;
 

@@ -42,6 +42,9 @@ impl EventualStore {
         let peers = self.config.members().len() - 1;
         let index = cx.choose(peers as u64) as usize;
         if let Some(peer) = self.config.peer(index) {
+            if self.partner.needs_measurement(cx.now(), self.config.exchange_interval_ns) {
+                self.send_timed_probe(peer, cx);
+            }
             self.partner.open(peer, cx.now());
             let all_keys = Part { span: Span::all(), content: Content::Sum(self.table.total()) };
             self.send_comparison(peer, vec![all_keys], cx);

@@ -10,6 +10,9 @@
 //! | content of a probe | [`CLAIMED_SUM`] |
 //! | content of a reply | an empty list of keys |
 //!
+//! The peer only echoes the number. A *timed* probe measures the round trip for
+//! `response_times.rs`: its number is [`TIMED`] plus the time at which it was sent.
+//!
 //! A node of release 0.1.3 or earlier takes a probe for a range that differs. It therefore gives
 //! the same reply, unless it is busy with another partner.
 //!
@@ -19,13 +22,15 @@
 
 use alloc::vec;
 
-use transport::{Context, NodeId};
+use transport::{Context, NodeId, Time};
 
 use super::{Content, EventualStore, Message, Part, Span};
 
 const PREFIX: &[u8] = b"\xff\0probe";
 /// Differs from the sum of a range without keys, which is zero.
 const CLAIMED_SUM: u64 = 1;
+/// The lowest number of a timed probe. The others are counted from zero, and never reach it.
+const TIMED: u64 = 1 << 63;
 
 /// A received probe, or the reply to one.
 pub(super) struct Probe<'a> {
@@ -89,6 +94,14 @@ impl EventualStore {
             Some(key) if key.len() <= self.config.write_limits().key_bytes_max => key,
             _ => &[],
         };
+        self.send_probe(peer, number, key, cx);
+    }
+
+    pub(super) fn send_timed_probe(&self, peer: NodeId, cx: &mut Context<'_, Self>) {
+        self.send_probe(peer, TIMED.saturating_add(cx.now().as_nanos()), &[], cx);
+    }
+
+    fn send_probe(&self, peer: NodeId, number: u64, key: &[u8], cx: &mut Context<'_, Self>) {
         let from = [PREFIX, &number.to_be_bytes(), key].concat();
         let to = [from.as_slice(), &[0]].concat();
 
@@ -103,6 +116,10 @@ impl EventualStore {
                 // The reply must not overtake an outdated comparison that waits for the disk.
                 let parts = vec![Part { span: probe.span.clone(), content: Content::Keys(vec![]) }];
                 cx.send_after(from, Message::Compare { parts }, self.newest);
+            }
+            Kind::Reply if probe.number >= TIMED => {
+                let sent_at = Time::from_nanos(probe.number - TIMED);
+                self.partner.measure(sent_at, cx.now(), self.config.exchange_interval_ns);
             }
             Kind::Reply => self.in_flight.on_probe_reply(from, probe.number, cx.now()),
         }

@@ -15,6 +15,7 @@ mod eventual {
     mod purges;
     mod regressions;
     mod schedules;
+    mod uneven_links;
 }
 mod short_lived;
 #[cfg(feature = "serde")]
