@@ -1,9 +1,9 @@
-//! The test whether a peer keeps up with a growing log, which a learner must pass to be promoted.
+//! The lag that a learner may have at its promotion, because those entries are only in flight.
 //!
 //! Under load, a distant peer always lacks the entries of a round trip. So the leader times
 //! *catch-up rounds* (dissertation §4.2.1): each lasts until the peer has the log as it was when
-//! the round began. A peer keeps up if its last round took at most an election timeout, and the
-//! current one advances and is no older than that.
+//! the round began. A peer that has finished its last round within an election timeout may lack
+//! twice that round's entries, until the current round has taken twice as long.
 
 use transport::Time;
 
@@ -12,15 +12,14 @@ use crate::Index;
 /// The current catch-up round of one peer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct CatchUpRound {
-    /// The leader's last index when the round began.
+    /// The leader's last index when the round began, and how many entries the peer lacked then.
     target: Index,
-    /// An election timeout after the round began. `None` before the first round.
-    due: Option<Time>,
-    /// When the round began, and when the match index last grew.
+    entries: u64,
     began: Time,
-    advanced: Time,
-    /// Whether the previous round ended in time.
-    follows_timely_round: bool,
+    /// When the round has taken twice as long as the previous one.
+    due: Time,
+    /// The entries of the previous round, or 0 if it ended late.
+    timely_entries: u64,
 }
 
 impl CatchUpRound {
@@ -28,22 +27,19 @@ impl CatchUpRound {
     /// last index.
     #[inline]
     pub(super) fn on_advance(&mut self, matched: Index, last: Index, now: Time, timeout_ns: u64) {
-        self.advanced = now;
         if matched >= self.target {
-            self.follows_timely_round = self.is_timely(now);
-            self.target = last;
+            let duration_ns = now.as_nanos().saturating_sub(self.began.as_nanos());
+            self.timely_entries = if duration_ns <= timeout_ns { self.entries } else { 0 };
+            self.due = now.plus_nanos(duration_ns.saturating_mul(2));
+
             self.began = now;
-            self.due = Some(now.plus_nanos(timeout_ns));
+            self.target = last;
+            self.entries = last.0 - matched.0;
         }
     }
 
-    /// Whether the peer lacks only entries that are in flight.
-    pub(super) fn keeps_up(&self, now: Time) -> bool {
-        self.follows_timely_round && self.advanced > self.began && self.is_timely(now)
-    }
-
-    #[inline]
-    fn is_timely(&self, now: Time) -> bool {
-        self.due.is_some_and(|due| now <= due)
+    /// How many entries count as in flight, and not as lag.
+    pub(super) fn in_flight_max(&self, now: Time) -> u64 {
+        if now >= self.due { 0 } else { self.timely_entries.saturating_mul(2) }
     }
 }

@@ -14,12 +14,13 @@ const VOTERS: [NodeId; 3] = [LEADER, NodeId(2), NodeId(3)];
 const IDS: [NodeId; 4] = [LEADER, NodeId(2), NodeId(3), LEARNER];
 const CHANGE: RequestId = RequestId(0);
 
-/// One write in each millisecond, and 16 entries in a request.
+/// A cluster under load, with 16 entries in a request.
 struct Test {
     cluster: Cluster<Raft<u64>>,
     /// The messages by the millisecond in which they arrive.
     delayed: BTreeMap<u64, Vec<Envelope<Message<u64>>>>,
     now_ms: u64,
+    writes_per_ms: u64,
     /// The one-way delay between voters, and that of the learner's link.
     voter_ms: u64,
     learner_ms: u64,
@@ -40,7 +41,14 @@ impl Test {
         cluster.run(Duration::from_millis(100)).unwrap();
         cluster.take_events(LEADER);
 
-        let mut test = Self { cluster, delayed: BTreeMap::new(), now_ms: 0, voter_ms, learner_ms };
+        let mut test = Self {
+            cluster,
+            delayed: BTreeMap::new(),
+            now_ms: 0,
+            writes_per_ms: 1,
+            voter_ms,
+            learner_ms,
+        };
         test.run(1_500, |_| false);
         test
     }
@@ -49,8 +57,11 @@ impl Test {
     fn run(&mut self, duration_ms: u64, is_lost: fn(&Message<u64>) -> bool) {
         for _ in 0..duration_ms {
             self.now_ms += 1;
-            let write = Request::Propose { id: RequestId(self.now_ms), command: self.now_ms };
-            self.cluster.request(LEADER, write).unwrap();
+            for command in 0..self.writes_per_ms {
+                self.cluster
+                    .request(LEADER, Request::Propose { id: RequestId(1), command })
+                    .unwrap();
+            }
 
             self.cluster.advance(Duration::from_millis(1));
             for envelope in self.delayed.remove(&self.now_ms).unwrap_or_default() {
@@ -76,8 +87,8 @@ impl Test {
     }
 
     /// Requests the promotion every few milliseconds, and returns whether it commits.
-    fn promote(&mut self, is_lost: fn(&Message<u64>) -> bool) -> bool {
-        for _ in 0..100 {
+    fn promote(&mut self, attempts: u32, is_lost: fn(&Message<u64>) -> bool) -> bool {
+        for _ in 0..attempts {
             let members = Members::majority(IDS).unwrap().into();
             self.cluster.request(LEADER, Request::Change { id: CHANGE, members }).unwrap();
             self.run(7, is_lost);
@@ -96,28 +107,35 @@ fn has_entries(message: &Message<u64>) -> bool {
 #[test]
 fn current_learner_is_promoted() {
     for (voter_ms, learner_ms) in [(40, 40), (1, 40), (40, 1)] {
-        assert!(Test::new(voter_ms, learner_ms).promote(|_| false), "{voter_ms}, {learner_ms}");
+        assert!(
+            Test::new(voter_ms, learner_ms).promote(100, |_| false),
+            "{voter_ms}, {learner_ms}"
+        );
     }
 }
 
 #[test]
 fn learner_that_stores_late_is_rejected() {
     // It responds all the time, but a round trip exceeds the election timeout.
-    assert!(!Test::new(1, 100).promote(|_| false));
+    assert!(!Test::new(1, 100).promote(100, |_| false));
 }
 
 #[test]
 fn learner_that_stops_storing_is_rejected() {
     for is_lost in [has_entries, |_: &_| true] {
         let mut test = Test::new(1, 40);
+        test.writes_per_ms = 0;
         test.run(200, is_lost);
-        assert!(!test.promote(is_lost));
+        assert!(!test.promote(100, is_lost));
     }
 }
 
 #[test]
-fn learner_that_misses_a_burst_is_rejected_at_once() {
-    let mut test = Test::new(1, 1);
-    test.run(30, has_entries);
-    assert!(!test.promote(has_entries));
+fn learner_that_lacks_a_burst_is_rejected() {
+    let mut test = Test::new(1, 40);
+    test.writes_per_ms = 100;
+    test.run(10, |_| false);
+    test.writes_per_ms = 1;
+    assert!(!test.promote(5, |_| false));
+    assert!(test.promote(100, |_| false));
 }
