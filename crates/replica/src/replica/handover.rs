@@ -177,6 +177,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     Target::Only(voter) => Some(voter),
                     Target::Exhausted => return,
                 };
+                // Raft would choose a voter that has diverged since the handover began.
+                if to.is_none() {
+                    return;
+                }
                 target = if matches!(target, Target::Only(_)) {
                     Target::Exhausted
                 } else {
