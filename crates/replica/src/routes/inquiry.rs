@@ -9,7 +9,7 @@
 //! |---|---|---|
 //! | any | a request is to be forwarded in a new term, and the window is filling | open; the window applies |
 //! | open | the leader sends a Raft message, a pause after the last inquiry | open, with a further inquiry |
-//! | open | the leader answers a probe | open. After [`UNCONFIRMED_MAX`] of them, the window does not apply |
+//! | open | the leader answers a probe | open, with a further inquiry. After [`UNCONFIRMED_MAX`] of them, the window does not apply |
 //! | open | the leader confirms | closed; the window applies |
 //!
 //! # State
@@ -28,7 +28,7 @@ use crate::{Machine, Message, Replica};
 /// How many inquiries a leader may leave unconfirmed. Some may be lost or overtaken.
 const UNCONFIRMED_MAX: u8 = 8;
 
-/// The least time between two inquiries, before and after the window is lifted.
+/// The time after which an inquiry is repeated, before and after the window is lifted.
 const PAUSE: Duration = Duration::from_millis(25);
 const LIFTED_PAUSE: Duration = Duration::from_secs(1);
 
@@ -86,6 +86,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         {
             inquiry.counts_from = sent_at.plus_nanos(1);
             inquiry.unconfirmed = inquiry.unconfirmed.saturating_add(1);
+            if !inquiry.has_failed() {
+                inquiry.repeat_at = cx.now();
+            }
             self.update_window();
         }
         if self.routes.inquiry.repeat_at <= cx.now() {
