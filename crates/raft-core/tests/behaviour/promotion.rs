@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::{Config, Event, Members, Message, Outcome, Raft, Request};
+use raft_core::parts::AppendResult;
+use raft_core::{Config, Event, Index, Members, Message, Outcome, Raft, Request};
 use transport::cluster::Cluster;
 use transport::network::Envelope;
 use transport::{NodeId, Process, RequestId};
@@ -24,6 +25,8 @@ struct Test {
     /// The one-way delay between voters, and that of the learner's link.
     voter_ms: u64,
     learner_ms: u64,
+    /// The last entry that the learner acknowledges, once its disk has stalled.
+    stalled_at: Option<Index>,
 }
 
 impl Test {
@@ -48,6 +51,7 @@ impl Test {
             writes_per_ms: 1,
             voter_ms,
             learner_ms,
+            stalled_at: None,
         };
         test.run(1_500, |_| false);
         test
@@ -78,7 +82,13 @@ impl Test {
             }
 
             self.cluster.flush().unwrap();
-            for envelope in self.cluster.wire.drain(..) {
+            for mut envelope in self.cluster.wire.drain(..) {
+                if let Some(stalled_at) = self.stalled_at.filter(|_| envelope.source == LEARNER)
+                    && let Message::AppendReply { verdict, .. } = &mut envelope.message
+                    && let AppendResult::Matched { index } = verdict
+                {
+                    *index = stalled_at.min(*index);
+                }
                 let is_of_learner = [envelope.source, envelope.target].contains(&LEARNER);
                 let delay_ms = if is_of_learner { self.learner_ms } else { self.voter_ms };
                 self.delayed.entry(self.now_ms + delay_ms).or_default().push(envelope);
@@ -128,6 +138,15 @@ fn learner_that_stops_storing_is_rejected() {
         test.run(200, is_lost);
         assert!(!test.promote(100, is_lost));
     }
+}
+
+#[test]
+fn learner_with_stalled_disk_is_rejected() {
+    let mut test = Test::new(1, 40);
+    test.stalled_at = Some(test.cluster.running(LEARNER).unwrap().log().last().index);
+    test.writes_per_ms = 0;
+    test.run(300, |_| false);
+    assert!(!test.promote(100, |_| false));
 }
 
 #[test]
