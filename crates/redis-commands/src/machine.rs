@@ -293,6 +293,13 @@ impl Machine {
         entries.map(|entry| (entry.key(), entry.weight_bytes())).collect()
     }
 
+    /// The work of the latest entry, in the steps that limit scripts.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn entry_steps(&self) -> u64 {
+        self.keys.scripts.spent
+    }
+
     /// Takes the hashes of the keys that scripts have used, and sets whether to collect more.
     #[doc(hidden)]
     pub fn take_uses(&mut self, collects: bool) -> Vec<u64> {
