@@ -83,7 +83,7 @@ pub(super) fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String
     if let Some(expires) = tls.and_then(Tls::expires) {
         let left = expires.duration_since(SystemTime::now()).unwrap_or_default().as_secs_f64();
         let help = "Time until the certificate of this node ends. A day has 86400 seconds. \
-                    It ends early if an intermediate or its CA does.";
+                    It covers the expiry of the intermediates and the CA too.";
         page.add("concord_certificate_remaining_seconds", "gauge", help, left.floor());
     }
 
