@@ -186,6 +186,14 @@ impl Spare {
     }
 }
 
+impl Drop for Spare {
+    /// Waits for the allocation. The next owner of the directory may turn the same file into a
+    /// segment, whose records a late write would overwrite with zeros.
+    fn drop(&mut self) {
+        self.join_allocation(true);
+    }
+}
+
 /// Whether an error can be resolved by freeing disk space.
 pub(super) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)

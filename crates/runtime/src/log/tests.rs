@@ -113,6 +113,28 @@ fn records_survive_restarts_in_order() {
 }
 
 #[test]
+fn slow_preallocation_cannot_erase_records_after_restart() {
+    let disk = new_disk();
+    let slow = windows::WindowsDisk::of(disk.clone());
+    let (mut log, _) = Log::open(Arc::new(slow.clone()), owner(), SEGMENT_BYTES).unwrap();
+
+    // Close the log while its thread has the spare file open, and is about to write zeros.
+    let changes = slow.state().changes;
+    slow.state().write_delay = Some(std::time::Duration::from_millis(200));
+    log.spare.prepare();
+    wait(|| slow.state().write_delay.is_none());
+    drop(log);
+
+    let (mut log, _) = open(&disk).unwrap();
+    log.append(&mut frames(1..=40, None)).unwrap();
+    drop(log);
+
+    // The delayed write and its fsync must have happened before the records are checked.
+    wait(|| slow.state().changes >= changes + 2);
+    assert_eq!(open(&disk).unwrap().1, expected(1..=40));
+}
+
+#[test]
 fn checkpoint_frees_segments_for_reuse() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
 
 use super::*;
 use crate::data_directory::FileId;
@@ -23,6 +24,8 @@ pub(super) struct State {
     pub(super) changes: u64,
     /// The write or fsync with this number fails once, with the error of a file in use.
     pub(super) failing_change: Option<u64>,
+    /// How long the next write is delayed.
+    pub(super) write_delay: Option<Duration>,
 }
 
 /// What a program that has a file open still permits. It never permits a rename or a removal.
@@ -130,6 +133,8 @@ struct OpenFile {
 
 impl Storage for OpenFile {
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let delay = self.dir.state().write_delay.take();
+        delay.into_iter().for_each(std::thread::sleep);
         self.dir.count_change()?;
         self.file.write_at(offset, bytes)
     }
