@@ -70,6 +70,8 @@ fn array_clock_matches_vector_clock() {
     check_against_dense::<3>();
     check_against_dense::<5>();
     check_against_dense::<7>();
+    check_against_dense::<8>();
+    check_against_dense::<9>();
     check_against_dense::<16>();
     check_against_dense::<17>();
     check_against_dense::<64>();

@@ -73,6 +73,33 @@ fn rejected_receive_merges_nothing() {
     assert_eq!(vector.as_slice(), [3, 1]);
 }
 
+/// Two clocks of up to eight slots have a `receive` of their own, and `merge` shares none of it.
+#[test]
+fn receive_equals_merge_then_tick_at_small_widths() {
+    let widths = (0..=10).flat_map(|own| (0..=10).map(move |remote| (own, remote)));
+    for (own_slots, remote_slots) in widths {
+        for (epoch, large) in [(0, 9), (1, 9), (0, u64::MAX)] {
+            for parity in [0, 1] {
+                let counter = |slot: usize| if slot % 2 == parity { large } else { 0 };
+                let remote = clock(&Vec::from_iter((0..remote_slots).map(counter)));
+                let own = clock(&vec![5; own_slots]).with_epoch(epoch);
+                (0..=own_slots).for_each(|own_slot| check_receive(&own, own_slot, &remote));
+            }
+        }
+    }
+}
+
+fn check_receive(own: &VectorClock, own_slot: usize, remote: &VectorClock) {
+    let mut merged = own.clone();
+    let result = merged.merge(remote).and_then(|_| merged.tick(own_slot));
+    let expected = if result.is_ok() { &merged } else { own };
+
+    let mut received = own.clone();
+    assert_eq!(received.receive(own_slot, remote), result, "{own:?} {own_slot} {remote:?}");
+    assert_eq!(received.as_slice(), expected.as_slice(), "{own:?} {own_slot} {remote:?}");
+    assert_eq!(received, *expected, "the entries beyond the width stay zero");
+}
+
 #[test]
 fn receive_merges_exhausted_remote_counter() {
     let mut vector = clock(&[3, 1]);

@@ -83,7 +83,7 @@ fn check_dense(own: &VectorClock, slot: usize, bytes: &[u8]) {
     assert_eq!(direct.as_slice(), expected.as_slice(), "{own:?} {bytes:x?}");
 }
 
-/// Each small width has code of its own, which needs a buffer with spare capacity.
+/// Small clocks have code of their own, which needs a buffer with spare capacity.
 #[test]
 fn every_small_width_matches_the_general_code() {
     let mut random = Random::new(0);
@@ -113,6 +113,17 @@ fn every_small_width_matches_the_general_code() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn packed_clock_fits_exact_buffer_without_growth() {
+    for slots in 0..=9 {
+        let clock = VectorClock::from_counters(&vec![1 << 20; slots]).unwrap();
+        let expected = packed(&clock);
+        let mut exact = Vec::with_capacity(expected.len());
+        let counted = allocation_counter::measure(|| clock.encode_packed(&mut exact));
+        assert_eq!((exact, counted.count_total), (expected, 0));
     }
 }
 
