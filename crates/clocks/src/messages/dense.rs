@@ -8,11 +8,10 @@
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::VectorClock;
 use crate::kernel::{self, widen};
 use crate::wire::Reader;
 use crate::wire::packed::{self, CounterSize, Packed};
-use crate::{ClockError, Dot};
+use crate::{ClockError, Dot, VectorClock};
 
 impl VectorClock {
     /// Appends the *packed* encoding to `out`: the epoch, the width, and every counter in the 1, 2,

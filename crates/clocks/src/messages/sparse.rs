@@ -8,10 +8,9 @@ use alloc::borrow::ToOwned;
 use core::borrow::Borrow;
 use core::num::NonZeroU64;
 
-use super::VersionVector;
-use super::entries::{Entry, search};
+use crate::version_vector::{Entry, raise, search};
 use crate::wire::{Reader, Wire, WireActor, leb128};
-use crate::{ClockError, Dot, kernel};
+use crate::{ClockError, Dot, VersionVector, kernel};
 
 impl<A: WireActor> VersionVector<A> {
     /// Like [`merge`](Self::merge), for a vector whose [`Wire`] encoding occupies all of `bytes`.
@@ -36,7 +35,7 @@ impl<A: WireActor> VersionVector<A> {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     pub fn merge_bytes(&mut self, bytes: &[u8]) -> Result<bool, ClockError> {
-        match merge_known(self.entries.as_mut_slice(), bytes, None) {
+        match merge_known(self.entries_mut(), bytes, None) {
             Some(has_changed) => Ok(has_changed),
             None => Ok(self.merge(&Self::from_bytes(bytes)?)),
         }
@@ -69,7 +68,7 @@ impl<A: WireActor> VersionVector<A> {
         A: Borrow<Q>,
         Q: Ord + ToOwned<Owned = A> + ?Sized,
     {
-        let entries = self.entries.as_mut_slice();
+        let entries = self.entries_mut();
         if let Ok(index) = search(entries, own_actor)
             && merge_known(entries, bytes, Some(index)).is_some()
             && let Some(own) = &mut entries[index]
@@ -110,7 +109,7 @@ fn merge_known<A: WireActor>(
     let mut difference = 0;
     for (own, remote) in entries.iter_mut().zip(staged) {
         if let (Some(own), Some(remote)) = (own, remote) {
-            difference |= super::merge::raise(own, *remote);
+            difference |= raise(own, *remote);
         }
     }
     Some(difference != 0)
