@@ -12,7 +12,9 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Messages, Plot, merge, summary};
+use benches::clocks::{
+    Chain, Changing, Contender, Curve, Effort, Messages, Plot, Receives, merge, summary,
+};
 use benches::{Error, Options, ended, has_filter, print_line};
 use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
 
@@ -43,7 +45,7 @@ fn table() -> Result<(), Error> {
     let curve = Curve::measure(effort)?;
     plot.draw(&curve)?;
 
-    let summary = summary(&curve, &Messages::for_summary(effort)?);
+    let summary = summary(&curve, &Receives::measure(effort)?, &Messages::for_summary(effort)?);
     print_line(&format!("{summary}\n\n{FOOTER}\nPlot: {}", path.display()))
 }
 

@@ -5,6 +5,8 @@
 //! [`time`] checks that all contenders compute the same result, then measures them in interleaved
 //! rounds. Each submodule defines the contenders of one case.
 
+mod by_hand;
+
 mod chart;
 pub use chart::{Line, Picture, chart};
 
@@ -27,6 +29,9 @@ pub use messages::Messages;
 mod page;
 #[cfg(feature = "suite")]
 pub use page::{On, Page, Size};
+
+mod receive;
+pub use receive::Receives;
 
 mod row;
 pub use row::{Bar, Row};

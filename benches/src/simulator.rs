@@ -9,7 +9,7 @@ pub use child::Child;
 mod concord;
 
 mod contender;
-pub use contender::{Contender, contenders};
+pub use contender::{Contender, Side, contenders};
 
 mod load;
 pub use load::Load;

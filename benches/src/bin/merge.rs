@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::clocks::{Curve, Effort, Messages, Plot, Versions, kernels, summary};
+use benches::clocks::{Curve, Effort, Messages, Plot, Receives, Versions, kernels, summary};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
 
@@ -42,15 +42,20 @@ fn run(Command { options, svg, targets, .. }: Command) -> Result<(), Error> {
     let plot = Plot::open(&svg.unwrap_or_else(beside_program))?;
     let curve = Curve::measure(Effort::of(options))?;
     plot.draw(&curve)?;
+    let receives = Receives::measure(Effort::of(options))?;
     let versions = Versions::measure(Effort::of(options))?;
     let messages = Messages::measure(Effort::of(options))?;
 
     if options.json {
-        let rows = [curve.rows(targets), versions.rows(), messages.rows(targets)];
+        let rows = [curve.rows(targets), receives.rows(), versions.rows(), messages.rows(targets)];
         return rows.iter().flatten().try_for_each(print_json);
     }
-    let tables =
-        [curve.table(&plot), versions.table(), messages.table(), summary(&curve, &messages)];
+    let tables = [
+        curve.table(&plot),
+        versions.table(),
+        messages.table(),
+        summary(&curve, &receives, &messages),
+    ];
     print_line(&tables.join("\n\n"))?;
     if targets {
         print_line(&format!("\n{}\n\n{}", curve.targets(), messages.targets()))?;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::simulator::{Child, Load, contenders};
+use benches::simulator::{Child, Load, Side, contenders};
 use benches::{Error, Options, Report, ended, interleave, name_clock};
 use clap::Parser;
 
@@ -64,10 +64,10 @@ fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
         let rates = interleave(&names, options.samples(), |index| contenders[index].run(load))?;
         let sides = || contenders.iter().zip(&rates);
         let peers: Vec<_> = sides()
-            .filter_map(|(contender, rate)| contender.ours.is_none().then_some(rate))
+            .filter_map(|(contender, rate)| (contender.side == Side::Peer).then_some(rate))
             .collect();
         for (contender, rate) in sides() {
-            if let Some(variant) = contender.ours {
+            if let Side::Ours { variant } = contender.side {
                 report.case(&format!("{load}, {variant}"), Some(rate), &peers)?;
             }
         }

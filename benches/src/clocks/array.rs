@@ -5,10 +5,12 @@ use std::hint::black_box;
 use clocks::ArrayClock;
 
 use super::merge::{self, State};
-use super::{Chain, Contender};
+use super::{Chain, Contender, by_hand};
 
 /// The name of our contender.
 pub const OURS: &str = "clocks ArrayClock";
+/// Its peer: a loop over an array. It has a variant with `if`.
+pub const PLAIN: &str = "loop over [u64; N]";
 
 /// Returns the contenders that merge `chain` over `N` replicas, ours first.
 ///
@@ -23,26 +25,29 @@ pub const OURS: &str = "clocks ArrayClock";
 /// ```
 #[must_use]
 pub fn contenders<const N: usize>(chain: &Chain) -> Vec<Contender> {
-    [of_width::<N>(chain)].into_iter().chain(merge::contenders(chain)).collect()
+    of_width::<N>(chain).into_iter().chain(merge::contenders(chain)).collect()
 }
 
-/// Our contender, if the chain has 3 to 7 slots.
-pub(super) fn small(chain: &Chain) -> Option<Contender> {
+/// Our contender and the loops over an array, if the chain has 3 to 7 slots.
+pub(super) fn small(chain: &Chain) -> Vec<Contender> {
     let widths = [of_width::<3>, of_width::<4>, of_width::<5>, of_width::<6>, of_width::<7>];
-    widths.get(chain.start.len().checked_sub(3)?).map(|contender| contender(chain))
+    let width = chain.start.len().checked_sub(3).and_then(|index| widths.get(index));
+    width.map_or_else(Vec::new, |contenders| contenders(chain))
 }
 
-fn of_width<const N: usize>(chain: &Chain) -> Contender {
-    let make = |counters: &[u64]| {
-        let counters = counters.try_into().unwrap_or([0; N]);
-        ArrayClock::<N>::from_counters(counters)
-    };
-    State::of(chain, make).contender(
+/// The counters as an array. Another width gives zeros, which fail the check of the results.
+pub(super) fn of<const N: usize>(counters: &[u64]) -> [u64; N] {
+    counters.try_into().unwrap_or([0; N])
+}
+
+fn of_width<const N: usize>(chain: &Chain) -> Vec<Contender> {
+    let ours = State::of(chain, |counters| ArrayClock::from_counters(of::<N>(counters))).contender(
         OURS,
         |own, start| *own = *start,
         |own, other| {
             black_box(own.merge(other));
         },
         |own| own.as_slice().to_vec(),
-    )
+    );
+    [ours].into_iter().chain(by_hand::contenders(PLAIN, chain, of::<N>)).collect()
 }

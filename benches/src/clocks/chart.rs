@@ -3,7 +3,7 @@
 use plotters::element::{DashedPathElement, PathElement};
 use plotters::prelude::*;
 
-use super::Timed;
+use super::{Timed, by_hand};
 use crate::Error;
 
 const WIDTH: u32 = 960;
@@ -135,7 +135,7 @@ const TEXT: RGBColor = RGBColor(118, 118, 118);
 
 fn points(curve: &[(usize, Vec<Timed>)], line: &Line<'_>) -> Vec<(f64, f64)> {
     let point = |(n, timed): &(usize, Vec<Timed>)| {
-        let timed = timed.iter().find(|timed| timed.name == line.name)?;
+        let timed = by_hand::faster(timed, line.name)?;
         Some(((*n as f64).log2(), timed.median()))
     };
     curve.iter().filter_map(point).collect()
@@ -161,7 +161,7 @@ fn alt_text(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String {
     let figures: Vec<String> = lines
         .iter()
         .filter_map(|line| {
-            let timed = timed.iter().find(|timed| timed.name == line.name)?;
+            let timed = by_hand::faster(timed, line.name)?;
             Some(format!("{} {:.0}", line.label, timed.median()))
         })
         .collect();

@@ -284,13 +284,19 @@ pub fn time_anew(
     make: impl Fn() -> Vec<Contender>,
     effort: Effort,
 ) -> Result<Vec<Timed>, Error> {
+    const SETS: usize = 5;
+
     let mut all: Vec<Timed> = Vec::new();
     // Keep earlier sets allocated. Otherwise the allocator reuses their small blocks, and a clock
     // that straddles a page boundary does so in all five sets.
-    let (mut padding, mut earlier) = (Vec::new(), Vec::new());
+    let mut earlier = Vec::new();
+    let mut padding = Vec::new();
+
+    // Pooled sets vary more than one does, so the five together get 5/3 of the requested rounds.
     let rounds = effort.rounds.div_ceil(3);
-    for attempt in 0..5 {
-        padding.push(black_box(vec![0_u64; 40 + 131 * attempt]));
+    for set in 0..SETS {
+        // The sizes are arbitrary. They only have to shift each set by a different amount.
+        padding.push(black_box(vec![0_u64; 40 + 131 * set]));
         let mut contenders = make();
         let timed = time(case, &mut contenders, Effort { rounds, ..effort })?;
         earlier.push(contenders);

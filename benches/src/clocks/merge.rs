@@ -6,7 +6,7 @@ use clocks::VectorClock;
 use clocks::kernel::Kernel;
 use crdts::{CmRDT, CvRDT, VClock as CrdtsClock};
 
-use super::{Chain, Contender, FxClock, Line, SipClock, array, at_line};
+use super::{Chain, Contender, FxClock, Line, SipClock, array, at_line, by_hand};
 
 /// The numbers of entries that are measured.
 pub const SIZES: [usize; 9] = [3, 4, 5, 7, 8, 16, 64, 256, 1024];
@@ -19,7 +19,7 @@ pub const OUR_BASELINE: &str = "clocks, forced baseline kernel";
 pub const OUR_AVX2: &str = "clocks, forced AVX2 kernel";
 /// The lower bound: a copy of the same number of bytes.
 pub const MEMCPY: &str = "memcpy of the same bytes";
-/// The simplest dense clock: a loop that takes each maximum.
+/// The simplest dense clock: a loop that takes each maximum. It has a variant with `if`.
 pub const PLAIN: &str = "loop over Vec<u64>";
 /// The textbook hash map clock.
 pub const HASH_MAP: &str = "HashMap<usize, u64>";
@@ -40,7 +40,7 @@ pub const LINES: &[Line<'_>] = &[
     line(MINERVA, MINERVA, [173, 100, 190], 2, false),
     line(VCLOCK, VCLOCK, [150, 130, 30], 2, false),
     line(HASH_MAP, HASH_MAP, [196, 60, 80], 2, false),
-    line(PLAIN, PLAIN, [0, 145, 140], 2, false),
+    line(PLAIN, "faster loop over Vec<u64>", [0, 145, 140], 2, false),
     line(OUR_BASELINE, "clocks without std", [60, 130, 190], 2, true),
     line(OURS, OURS, [0, 120, 215], 4, false),
     line(MEMCPY, MEMCPY, [70, 135, 45], 2, true),
@@ -76,19 +76,21 @@ pub fn contenders(chain: &Chain) -> Vec<Contender> {
     [ours(chain)]
         .into_iter()
         .chain(forced)
-        .chain([memcpy(chain), plain(chain)])
+        .chain([memcpy(chain)])
+        .chain(plain(chain))
         .chain(maps(chain, &(0..chain.start.len()).collect::<Vec<_>>()))
         .collect()
 }
 
 /// The contenders of the merge table: ours, memcpy, a plain vector, the textbook clock, `crdts`
-/// and `vclock`, and for a small width our `ArrayClock`.
+/// and `vclock`, and for a small width our `ArrayClock` and a plain array.
 #[must_use]
 pub fn main_contenders(chain: &Chain) -> Vec<Contender> {
     let ids: Vec<usize> = (0..chain.start.len()).collect();
     let peers = [sip, crdts_by_value, crdts_by_reference, vclock].map(|peer| peer(chain, &ids));
-    [ours(chain), memcpy(chain), plain(chain)]
+    [ours(chain), memcpy(chain)]
         .into_iter()
+        .chain(plain(chain))
         .chain(peers)
         .chain(array::small(chain))
         .collect()
@@ -194,22 +196,10 @@ pub(super) fn memcpy(chain: &Chain) -> Contender {
     )
 }
 
-fn plain(chain: &Chain) -> Contender {
+/// Both hand-written loops over a vector.
+fn plain(chain: &Chain) -> [Contender; 2] {
     let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
-    State::of(chain, make).contender(
-        PLAIN,
-        |own, start| own.copy_from_slice(start),
-        |own, other| merge_plain(own, other),
-        Vec::clone,
-    )
-}
-
-/// The merge of a plain vector. It checks nothing, and does not report a change.
-#[inline]
-pub(super) fn merge_plain(own: &mut [u64], other: &[u64]) {
-    for (own, &other) in own.iter_mut().zip(other) {
-        *own = (*own).max(other);
-    }
+    by_hand::contenders(PLAIN, chain, make)
 }
 
 fn sip(chain: &Chain, ids: &[usize]) -> Contender {

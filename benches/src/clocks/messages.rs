@@ -9,7 +9,7 @@ use self::codecs::{
     WIRE_DECODED,
 };
 pub(super) use self::codecs::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
-use super::merge::merge_plain;
+use super::by_hand::merge_with_max;
 use super::row::nanoseconds;
 use super::{Bar, Chain, Effort, Random, Row, Timed, time_anew};
 use crate::{CLOCK, Error};
@@ -225,7 +225,7 @@ impl Shape {
 
         let mut end = start.clone();
         for other in &merged {
-            merge_plain(&mut end, other);
+            merge_with_max(&mut end, other);
         }
         Chain { start, merged, end }
     }

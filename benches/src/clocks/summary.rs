@@ -1,4 +1,4 @@
-//! The last screen of the merge benchmark: merges and messages at a few sizes, with ratios.
+//! The last screen of the merge benchmark: merges, receives and messages at a few sizes, with ratios.
 
 use std::fmt::Write as _;
 
@@ -8,11 +8,11 @@ use super::curve::processor;
 use super::merge::{CRDTS_BY_REFERENCE, HASH_MAP, OURS, PLAIN, VCLOCK};
 use super::messages::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
 use super::row::{nanoseconds, times};
-use super::{Curve, Messages, Timed, array};
+use super::{Curve, Messages, Receives, Timed, array, by_hand};
 use crate::CLOCK;
 
 /// Messages are not measured at the last size.
-const SIZES: [usize; 7] = [3, 5, 7, 16, 64, 256, 1024];
+pub(super) const SIZES: [usize; 7] = [3, 5, 7, 16, 64, 256, 1024];
 
 /// One of our contenders with its label, followed by its peers.
 type Group = &'static [(&'static str, &'static str)];
@@ -24,7 +24,11 @@ const VECTOR: Group = &[
     (HASH_MAP, "a HashMap clock"),
     (VCLOCK, VCLOCK),
 ];
-const ARRAY: Group = &[(array::OURS, "ArrayClock merge, ns"), (PLAIN, "a loop over Vec<u64>")];
+const VECTOR_RECEIVE: Group = &[(OURS, "VectorClock receive, ns"), (PLAIN, "a loop over Vec<u64>")];
+const ARRAY: Group =
+    &[(array::OURS, "ArrayClock merge, ns"), (array::PLAIN, "a loop over an array")];
+const ARRAY_RECEIVE: Group =
+    &[(array::OURS, "ArrayClock receive, ns"), (array::PLAIN, "a loop over an array")];
 const MESSAGE: Group = &[
     (PACKED, "Packed, sent and merged, ns"),
     (PLAIN_RAW, PLAIN_RAW),
@@ -34,21 +38,27 @@ const MESSAGE: Group = &[
 
 /// Formats the summary, which fits a terminal of 80 by 24 characters.
 #[must_use]
-pub fn summary(curve: &Curve, messages: &Messages) -> String {
+pub fn summary(curve: &Curve, receives: &Receives, messages: &Messages) -> String {
     let merges = SIZES.map(|slots| {
         curve.0.iter().find(|(size, _)| *size == slots).map_or(&[][..], |(_, timed)| timed)
     });
-    let groups =
-        [(VECTOR, merges), (ARRAY, merges), (MESSAGE, SIZES.map(|it| messages.of_slots(it)))];
+    let receives = SIZES.map(|slots| receives.of_slots(slots));
+    let groups = [
+        (VECTOR, merges),
+        (VECTOR_RECEIVE, receives),
+        (ARRAY, merges),
+        (ARRAY_RECEIVE, receives),
+        (MESSAGE, SIZES.map(|slots| messages.of_slots(slots))),
+    ];
     format!(
         "Our {CLOCK} time, and below it each peer's time / ours. Under 1x, the peer wins.\n\
-         {}, {} kernel\n\n{:30}{}{}\n\n\
-         By dots: each (actor, counter) is applied in turn, so no clock is cloned.",
+         {}, {} kernel\n{:30}{}{}\n\n\
+         A loop: the faster of max and if. By dots: each entry is applied, with no clone.",
         processor(),
         Kernel::selected(),
         "slots",
         SIZES.map(|slots| format!("{slots:>7}")).concat(),
-        groups.map(|(group, sizes)| lines(group, &sizes)).join("\n"),
+        groups.map(|(group, sizes)| lines(group, &sizes)).concat(),
     )
 }
 
@@ -59,7 +69,7 @@ fn lines(group: Group, sizes: &[&[Timed]]) -> String {
         let _ =
             write!(text, "\n{:30}", if name == ours { label.into() } else { format!("  {label}") });
         for timed in sizes {
-            let find = |name| timed.iter().find(|timed| timed.name == name);
+            let find = |name| by_hand::faster(timed, name);
             let cell = match (find(ours), find(name)) {
                 (Some(own), _) if name == ours => Some(nanoseconds(own.median())),
                 (Some(own), Some(peer)) => peer.ratio(own).map(|ratio| times(ratio.median)),
@@ -74,13 +84,32 @@ fn lines(group: Group, sizes: &[&[Timed]]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clocks::Effort;
 
     #[test]
     fn faster_peer_has_a_ratio_below_one() {
         let timed = |name: &str, ns| Timed { name: name.into(), ns: vec![ns], allocations: 0.0 };
-        let text =
-            lines(ARRAY, &[&[timed(PLAIN, 2.0), timed(array::OURS, 4.0)], &[timed(PLAIN, 9.0)]]);
+        let text = lines(
+            ARRAY,
+            &[&[timed(array::PLAIN, 2.0), timed(array::OURS, 4.0)], &[timed(array::PLAIN, 9.0)]],
+        );
         let words = Vec::from_iter(text.split_whitespace()).join(" ");
-        assert_eq!(words, "ArrayClock merge, ns 4.00 - a loop over Vec<u64> 0.50x -");
+        assert_eq!(words, "ArrayClock merge, ns 4.00 - a loop over an array 0.50x -");
+    }
+
+    #[test]
+    fn summary_fits_one_screen() {
+        // `cargo bench` adds three lines, and the shell its prompt.
+        const LINES_MAX: usize = 24 - 3 - 1;
+
+        let effort = Effort { rounds: 1, round_ns: 1 };
+        let receives = Receives::measure(effort).unwrap();
+        let messages = Messages::for_summary(effort).unwrap();
+        let text = summary(&Curve(Vec::new()), &receives, &messages);
+        assert!(text.lines().count() <= LINES_MAX, "{text}");
+
+        // The other lines depend on the processor's name, or on unoptimized times.
+        let mut notes = text.lines().take(1).chain(text.lines().last());
+        assert!(notes.all(|line| line.len() <= 80), "{text}");
     }
 }

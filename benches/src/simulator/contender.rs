@@ -10,26 +10,42 @@ use crate::{Error, Sample};
 pub struct Contender {
     /// Its name, version and configuration.
     pub name: &'static str,
-    /// The variant of our simulator, or `None` for a competitor.
-    pub ours: Option<&'static str>,
-    /// The messages per run of the `1x1` and `4x64` workloads, chosen so that a run takes about 0.1
-    /// s.
-    messages: [u64; 2],
+    /// Whether it is our simulator or a competitor.
+    pub side: Side,
+    messages: MessagesPerRun,
     run: Box<Run>,
+}
+
+/// The side of the comparison that a contender is on.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Side {
+    /// Our simulator.
+    Ours {
+        /// The label of its configuration.
+        variant: &'static str,
+    },
+    /// A competitor.
+    Peer,
+}
+
+/// The number of messages for each workload, chosen so that a run takes about 0.1 s.
+#[derive(Clone, Copy)]
+struct MessagesPerRun {
+    ping_pong: u64,
+    four_clients: u64,
 }
 
 /// Runs a workload for approximately the given number of messages.
 type Run = dyn Fn(Load, u64) -> Result<Sample, Error>;
 
 impl Contender {
-    /// A contender that runs `run` with about `messages` messages for `1x1` and `4x64`.
-    pub fn new(
+    fn new(
         name: &'static str,
-        ours: Option<&'static str>,
-        messages: [u64; 2],
+        side: Side,
+        messages: MessagesPerRun,
         run: impl Fn(Load, u64) -> Result<Sample, Error> + 'static,
     ) -> Self {
-        Self { name, ours, messages, run: Box::new(run) }
+        Self { name, side, messages, run: Box::new(run) }
     }
 
     /// Runs `load` once.
@@ -38,8 +54,8 @@ impl Contender {
     ///
     /// The simulator stopped early or returned an error.
     pub fn run(&self, load: Load) -> Result<Sample, Error> {
-        let [one, many] = self.messages;
-        (self.run)(load, if load == Load::PING_PONG { one } else { many })
+        let MessagesPerRun { ping_pong, four_clients } = self.messages;
+        (self.run)(load, if load == Load::PING_PONG { ping_pong } else { four_clients })
     }
 }
 
@@ -47,7 +63,7 @@ impl fmt::Debug for Contender {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Contender")
             .field("name", &self.name)
-            .field("ours", &self.ours)
+            .field("side", &self.side)
             .finish_non_exhaustive()
     }
 }
@@ -62,14 +78,15 @@ impl fmt::Debug for Contender {
 /// ```
 #[must_use]
 pub fn contenders(madsim: Option<Child>) -> Vec<Contender> {
-    let mut contenders = vec![
-        Contender::new("simulator", Some("faults off"), [4_000_000; 2], |load, messages| {
-            run_load(load, messages, Faults::Off)
-        }),
-        Contender::new("simulator", Some("faults on"), [4_000_000; 2], |load, messages| {
-            run_load(load, messages, Faults::On)
-        }),
-    ];
+    let ours = |variant, faults| {
+        Contender::new(
+            "simulator",
+            Side::Ours { variant },
+            MessagesPerRun { ping_pong: 4_000_000, four_clients: 4_000_000 },
+            move |load, messages| run_load(load, messages, faults),
+        )
+    };
+    let mut contenders = vec![ours("faults off", Faults::Off), ours("faults on", Faults::On)];
 
     #[cfg(feature = "peers")]
     {
@@ -78,14 +95,14 @@ pub fn contenders(madsim: Option<Child>) -> Vec<Contender> {
         let ten = Latency { min_ms: 1, max_ms: 10 };
         contenders.push(Contender::new(
             "turmoil 0.7.2 UDP, 1 ms",
-            None,
-            [80_000, 400_000],
+            Side::Peer,
+            MessagesPerRun { ping_pong: 80_000, four_clients: 400_000 },
             move |load, messages| run(load, messages, one),
         ));
         contenders.push(Contender::new(
             "turmoil 0.7.2 UDP, 1-10 ms",
-            None,
-            [40_000, 400_000],
+            Side::Peer,
+            MessagesPerRun { ping_pong: 40_000, four_clients: 400_000 },
             move |load, messages| run(load, messages, ten),
         ));
     }
@@ -93,8 +110,8 @@ pub fn contenders(madsim: Option<Child>) -> Vec<Contender> {
     if let Some(child) = madsim {
         contenders.push(Contender::new(
             "madsim 0.2.34 Endpoint, 1-10 ms",
-            None,
-            [150_000, 150_000],
+            Side::Peer,
+            MessagesPerRun { ping_pong: 150_000, four_clients: 150_000 },
             move |load, messages| child.run(load, messages),
         ));
     }

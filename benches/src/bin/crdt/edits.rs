@@ -1,11 +1,12 @@
-//! The time of one edit: a replica overwrites a random key and encodes the change, and another
-//! decodes and merges it. `crdt` sends a delta, and `crdts` an operation.
+//! The time of one edit: a replica overwrites a random key of a map, or inserts an element of a set
+//! again, and encodes the change. Another replica decodes and merges it. `crdt` sends a delta, and
+//! `crdts` an operation.
 
 use benches::clocks::{Contender, Effort, Random, Row, time};
 use benches::{Error, Options, print_json, print_line};
 use bincode::config::standard;
-use crdt::{Actor, Merge, MvRegister, OrMap};
-use crdts::{CmRDT, MVReg, Map};
+use crdt::{Actor, DeltaSet, Merge, MvRegister, OrMap};
+use crdts::{CmRDT, MVReg, Map, Orswot};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -15,29 +16,45 @@ const SIZES: [usize; 5] = [5, 50, 500, 5_000, 50_000];
 const EDITS_PER_BATCH: u64 = 500;
 const DEVICES: [&str; 3] = ["phone", "laptop", "tablet"];
 
-const HEADING: &str = "
+const MAP_HEADING: &str = "
 One overwrite in a map of strings: edited, encoded, decoded and merged.
 
                                   keys    crdt, ns   crdts, ns   speedup";
 
+const SET_HEADING: &str = "
+One insert of a string that a set already contains, measured in the same way.
+
+                              elements    crdt, ns   crdts, ns   speedup";
+
+type OurMap<A> = OrMap<String, MvRegister<String, A>>;
+type PeerMap<A> = Map<String, MVReg<String, A>, A>;
+type OurSet<A> = DeltaSet<String, A>;
+type PeerSet<A> = Orswot<String, A>;
+
 pub(crate) fn run(options: Options) -> Result<(), Error> {
-    if !options.json {
-        print_line(HEADING)?;
-    }
     let ids = [1, 2, 3].map(|device| 0x10_e4b5_9c61_3fa8_u64 / device);
-    rows("edit, integer actors", &ids, options)?;
-    rows("edit, named actors", &DEVICES.map(|name| Actor::new(name.to_owned(), ids[0])), options)
+    let names = DEVICES.map(|name| Actor::new(name.to_owned(), ids[0]));
+    let heading = |text| if options.json { Ok(()) } else { print_line(text) };
+
+    heading(MAP_HEADING)?;
+    rows::<_, OurMap<_>, PeerMap<_>>("edit, integer actors", &ids, options)?;
+    rows::<_, OurMap<_>, PeerMap<_>>("edit, named actors", &names, options)?;
+
+    heading(SET_HEADING)?;
+    rows::<_, OurSet<_>, PeerSet<_>>("set edit, integer actors", &ids, options)?;
+    rows::<_, OurSet<_>, PeerSet<_>>("set edit, named actors", &names, options)
 }
 
-fn rows<A: ActorId>(case: &str, actors: &[A; 3], options: Options) -> Result<(), Error> {
+fn rows<A, Ours, Peer>(case: &str, actors: &[A; 3], options: Options) -> Result<(), Error>
+where
+    A: ActorId,
+    Ours: Replica<A>,
+    Peer: Replica<A>,
+{
     for size in SIZES {
         let mut contenders = [
-            contender::<A, OrMap<String, MvRegister<String, A>>>("crdt", actors, size),
-            contender::<A, Map<String, MVReg<String, A>, A>>(
-                "crdts 7.3.2, operations",
-                actors,
-                size,
-            ),
+            contender::<A, Ours>("crdt", actors, size),
+            contender::<A, Peer>("crdts 7.3.2, operations", actors, size),
         ];
         let timed = time(case, &mut contenders, Effort::of(options))?;
         let row = Row { bench: "crdt", ..Row::new(case, size, &timed[0], Some(&timed[1])) };
@@ -86,14 +103,14 @@ impl ActorId for u64 {}
 impl ActorId for Actor<String> {}
 
 trait Replica<A>: Default + 'static {
-    /// Writes a value, and returns the message for the other replica.
+    /// Writes a value, and returns the message for the other replica. A set inserts only the key.
     fn set(&mut self, actor: &A, key: &str, value: &str) -> Vec<u8>;
     fn receive(&mut self, message: &[u8]);
-    /// All values of the key, joined.
+    /// All values of the key, joined. A set returns the element, if it is present.
     fn value(&self, key: &str) -> String;
 }
 
-impl<A: ActorId> Replica<A> for OrMap<String, MvRegister<String, A>> {
+impl<A: ActorId> Replica<A> for OurMap<A> {
     fn set(&mut self, actor: &A, key: &str, value: &str) -> Vec<u8> {
         encode(
             &self.update(actor, key.to_owned(), |it| it.set(value.to_owned())).expect(NO_OVERFLOW),
@@ -109,7 +126,7 @@ impl<A: ActorId> Replica<A> for OrMap<String, MvRegister<String, A>> {
     }
 }
 
-impl<A: ActorId> Replica<A> for Map<String, MVReg<String, A>, A> {
+impl<A: ActorId> Replica<A> for PeerMap<A> {
     fn set(&mut self, actor: &A, key: &str, value: &str) -> Vec<u8> {
         let context = self.read_ctx().derive_add_ctx(actor.clone());
         let operation =
@@ -125,6 +142,37 @@ impl<A: ActorId> Replica<A> for Map<String, MVReg<String, A>, A> {
 
     fn value(&self, key: &str) -> String {
         self.get(&key.to_owned()).val.into_iter().flat_map(|register| register.read().val).collect()
+    }
+}
+
+impl<A: ActorId> Replica<A> for OurSet<A> {
+    fn set(&mut self, actor: &A, key: &str, _: &str) -> Vec<u8> {
+        encode(&self.insert(actor, key.to_owned()).expect(NO_OVERFLOW))
+    }
+
+    fn receive(&mut self, message: &[u8]) {
+        self.merge(&decode(message));
+    }
+
+    fn value(&self, key: &str) -> String {
+        if self.contains(key) { key.to_owned() } else { String::new() }
+    }
+}
+
+impl<A: ActorId> Replica<A> for PeerSet<A> {
+    fn set(&mut self, actor: &A, key: &str, _: &str) -> Vec<u8> {
+        let operation = self.add(key.to_owned(), self.read_ctx().derive_add_ctx(actor.clone()));
+        let message = encode(&operation);
+        self.apply(operation);
+        message
+    }
+
+    fn receive(&mut self, message: &[u8]) {
+        self.apply(decode(message));
+    }
+
+    fn value(&self, key: &str) -> String {
+        if self.contains(&key.to_owned()).val { key.to_owned() } else { String::new() }
     }
 }
 

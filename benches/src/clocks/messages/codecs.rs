@@ -11,7 +11,8 @@ use clocks::{VectorClock, VersionVector};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::clocks::merge::{State, merge_plain};
+use crate::clocks::by_hand::merge_with_max;
+use crate::clocks::merge::State;
 use crate::clocks::{Chain, Contender};
 
 pub(crate) const PACKED: &str = "packed, merge_bytes";
@@ -180,7 +181,7 @@ impl Clock for Vec<u64> {
 
     #[inline]
     fn absorb(&mut self, other: Self) -> Option<()> {
-        merge_plain(self, &other);
+        merge_with_max(self, &other);
         Some(())
     }
 
