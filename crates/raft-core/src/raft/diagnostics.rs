@@ -47,7 +47,7 @@ impl<T: Command> Raft<T> {
     /// Gives up the leadership within its term.
     #[cold]
     pub(super) fn step_down(&mut self, cause: StepDownCause, cx: &mut Context<'_, Self>) {
-        self.diagnostics.0.last_step_down = Some(StepDown { cause, term: self.term });
+        self.diagnostics.last_step_down = Some(StepDown { cause, term: self.term });
         self.warn_of_step_down(cause, cx);
         self.become_follower(self.term, cx);
     }
@@ -57,7 +57,7 @@ impl<T: Command> Raft<T> {
         let election_timeout = Duration::from_nanos(self.leader_timeout_ns());
         let disk_timeout = Duration::from_nanos(self.config.disk_timeout_ns);
 
-        let Diagnostics { quorum_warning_due, disk_warning_due, .. } = &mut self.diagnostics.0;
+        let Diagnostics { quorum_warning_due, disk_warning_due, .. } = &mut *self.diagnostics;
         match cause {
             StepDownCause::QuorumLost if cx.now() >= *quorum_warning_due => {
                 *quorum_warning_due = cx.now() + WARNING_INTERVAL;
@@ -84,10 +84,10 @@ impl<T: Command> Raft<T> {
     /// warns, because a restored database may rightly be ahead of a stale log.
     #[cold]
     pub(super) fn warn_if_applied(&mut self, index: Index, cx: &mut Context<'_, Self>) {
-        if index > self.diagnostics.0.applied_in_log {
+        if index > self.diagnostics.applied_in_log {
             return;
         }
-        self.diagnostics.0.applied_in_log = Index(0);
+        self.diagnostics.applied_in_log = Index(0);
 
         let reason = format_args!(
             "the cluster has replaced entry {index}, which this node had applied, so the replicas \

@@ -78,7 +78,7 @@ impl<T: Command> Raft<T> {
 
         let end = snapshot.commands.last().index;
         let sent_before = install.previous();
-        let is_grouped = progress.advance.0.was_outrun;
+        let is_grouped = progress.advance.was_outrun;
         let group_chunks = if is_grouped { GROUP_CHUNKS_MAX } else { 1 };
         let group_bytes = self.config.append_bytes_max.saturating_mul(install.groups.width);
         while install.may_send(end, progress.slow_start) {
@@ -156,11 +156,11 @@ impl<T: Command> Raft<T> {
             && let Mode::Installing(install) = &mut progress.mode
         {
             // Unlike the response to a heartbeat, this one has waited for the peer's disk.
-            progress.advance.0.at = Some(cx.now());
+            progress.advance.at = Some(cx.now());
             if install.position == position {
                 let has_advanced = held > install.held;
                 if has_advanced && install.held == Index(0) {
-                    progress.advance.0.on_first_chunk(self.members.roster().ids()[slot], cx);
+                    progress.advance.on_first_chunk(self.members.roster().ids()[slot], cx);
                 }
                 install.on_response(round, held, cx.now());
                 install.groups.on_response(held, cx.now(), &self.config);

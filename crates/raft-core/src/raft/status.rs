@@ -48,7 +48,7 @@ impl<T> Raft<T> {
             snapshot: self.snapshot().map(crate::compaction::Snapshot::position),
             unwritten_bytes: self.durability.unwritten_bytes(),
             peers,
-            last_step_down: self.diagnostics.0.last_step_down,
+            last_step_down: self.diagnostics.last_step_down,
             election_timeout: Duration::from_nanos(self.leader_timeout_ns()),
         }
     }
