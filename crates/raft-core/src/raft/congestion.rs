@@ -125,8 +125,10 @@ impl<T: Command> Raft<T> {
 
         // A peer that is down never acknowledges its window.
         let checked_at = self.check_quorum_time(now);
-        let peers =
-            leadership.peers.iter().filter(|it| self.is_recent(it.last_contact, checked_at));
+        let peers = leadership
+            .peers
+            .iter()
+            .filter(|it| self.is_within_transfer_timeout(it.last_contact, checked_at));
         let transfers = peers
             .filter(|it| it.matched < inherited || matches!(it.mode, Mode::Installing(_)))
             .map(Progress::unacknowledged_bytes);

@@ -192,7 +192,7 @@ impl<T: Command> Raft<T> {
 
         let retried_until =
             source.advanced_at.plus_nanos(allowance_ns.saturating_mul(ATTEMPTS_MIN));
-        self.is_staging() || is_up && self.is_recent(retried_until, now)
+        self.is_staging() || is_up && self.is_within_transfer_timeout(retried_until, now)
     }
 
     /// Whether the transfer waits for the application, not for the source.

@@ -124,7 +124,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether `then` is within `snapshot_transfer_timeout` of `now`.
-    pub(super) fn is_recent(&self, then: Time, now: Time) -> bool {
+    pub(super) fn is_within_transfer_timeout(&self, then: Time, now: Time) -> bool {
         // Catch-up retries after a randomized election timeout.
         let min_ns = self.config.election_timeout_ns.saturating_mul(2);
         now <= then.plus_nanos(self.config.transfer_timeout_ns.max(min_ns))
@@ -260,11 +260,11 @@ impl<T: Command> Raft<T> {
             // A large part may take longer than the timeout, and the peer allows that much for any.
             let transmit_ns = transmit_ns_max(view.part_bytes);
             let is_in_transit = now < view.advanced_at.plus_nanos(transmit_ns);
-            return is_in_transit || self.is_recent(view.advanced_at, now);
+            return is_in_transit || self.is_within_transfer_timeout(view.advanced_at, now);
         };
         self.progress_of(view.peer).is_some_and(|progress| {
-            let is_responsive =
-                self.is_alive(progress, now) || self.is_recent(progress.last_contact, now);
+            let is_responsive = self.is_alive(progress, now)
+                || self.is_within_transfer_timeout(progress.last_contact, now);
             term == self.term && matches!(progress.mode, Mode::Installing(_)) && is_responsive
         })
     }
@@ -519,7 +519,7 @@ impl<T: Command> Raft<T> {
         for &peer in self.members.roster().ids() {
             if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
                 && progress.matched >= oldest
-                && self.is_recent(progress.last_contact, cx.now())
+                && self.is_within_transfer_timeout(progress.last_contact, cx.now())
             {
                 keep = keep.min(progress.matched);
             }
