@@ -76,11 +76,11 @@ impl Members {
         if let Some((first, second)) = voters.disjoint_read_quorums() {
             return Err(ConfigError::TwoLeaders { first, second });
         }
-        Ok(Self::checked(voters))
+        Ok(Self::from_validated(voters))
     }
 
     /// Wraps a quorum system that is already validated.
-    pub(crate) const fn checked(voters: QuorumSystem<NodeId>) -> Self {
+    pub(crate) const fn from_validated(voters: QuorumSystem<NodeId>) -> Self {
         Self { voters, outgoing: None, learners: Vec::new() }
     }
 
@@ -186,6 +186,11 @@ pub(crate) struct Roster {
     outgoing: Option<Voters>,
 }
 
+/// A quorum system, and the slots of its members.
+///
+/// `quorum` calls a predicate exactly once per member, in the order of the members. So the
+/// predicates here ignore the node that they are given, and take the next of `slots` instead of
+/// searching for it.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Voters {
     system: QuorumSystem<NodeId>,
@@ -230,11 +235,7 @@ impl Roster {
         if weakness("half-the-voters-elect") {
             return 2 * (0..self.ids.len()).filter(|&slot| has(slot)).count() >= self.ids.len();
         }
-        self.all(|voters| {
-            let mut slots = voters.slots.iter();
-            let next = |_: &NodeId| slots.next().is_some_and(|&slot| has(slot.into()));
-            voters.system.is_read_quorum(next)
-        })
+        self.all(|voters| voters.has_election_quorum(&has))
     }
 
     /// Whether the nodes in these slots form a write quorum, which commits entries and confirms
@@ -270,6 +271,12 @@ impl Roster {
 }
 
 impl Voters {
+    fn has_election_quorum(&self, has: impl Fn(usize) -> bool) -> bool {
+        let mut slots = self.slots.iter();
+        let next = |_: &NodeId| slots.next().is_some_and(|&slot| has(slot.into()));
+        self.system.is_read_quorum(next)
+    }
+
     fn has_commit_quorum(&self, has: impl Fn(usize) -> bool) -> bool {
         let mut slots = self.slots.iter();
         let next = |_: &NodeId| slots.next().is_some_and(|&slot| has(slot.into()));
