@@ -16,6 +16,10 @@ use transport::{RequestId, Token};
 use crate::compaction::Snapshot;
 use crate::{Batch, Command, Event, Index, Raft, Request};
 
+/// The entry count that stands for a requested snapshot. It makes one due as a long log would, and
+/// lasts until the next snapshot resets the count.
+const REQUESTED: u64 = u64::MAX;
+
 /// Decides when the application of a [`Raft`] node writes the next snapshot chunk.
 ///
 /// Pass it every event and every durable sequence number, and call
@@ -42,11 +46,12 @@ use crate::{Batch, Command, Event, Index, Raft, Request};
 pub struct SnapshotSchedule {
     entries_min: u64,
     bytes_min: usize,
-    /// Entries and bytes of commands since the last snapshot.
-    entries: u64,
-    bytes: usize,
-    /// The size of the last snapshot in bytes.
-    size: usize,
+    /// The number of entries since the last snapshot, or [`REQUESTED`].
+    log_entries: u64,
+    /// The size of the commands in those entries.
+    log_bytes: usize,
+    /// The size of the last snapshot.
+    snapshot_bytes: usize,
     /// Raft rejects a snapshot until it has caught up with a persistent state machine.
     awaits_commit: bool,
     writing: Option<SnapshotInProgress>,
@@ -87,9 +92,9 @@ impl SnapshotSchedule {
         Self {
             entries_min,
             bytes_min,
-            entries: 0,
-            bytes: 0,
-            size: 0,
+            log_entries: 0,
+            log_bytes: 0,
+            snapshot_bytes: 0,
             awaits_commit: false,
             writing: None,
             durable: Token::NONE,
@@ -107,11 +112,11 @@ impl SnapshotSchedule {
     pub fn count_recovered<T: Command>(&mut self, raft: &Raft<T>) {
         let applied = raft.config().last_applied;
         let compacted = raft.snapshot().map_or(Index(0), |it| it.position.index);
-        self.entries = self.entries.saturating_add(applied.0.saturating_sub(compacted.0));
-        self.bytes = self.bytes.saturating_add(raft.log().weight_after(compacted, applied));
+        self.log_entries = self.log_entries.saturating_add(applied.0.saturating_sub(compacted.0));
+        self.log_bytes = self.log_bytes.saturating_add(raft.log().weight_after(compacted, applied));
 
         // No `Restore` reports the size of a snapshot that the state machine includes.
-        self.size = raft.snapshot().map_or(0, Snapshot::weight_bytes);
+        self.snapshot_bytes = raft.snapshot().map_or(0, Snapshot::weight_bytes);
         self.awaits_commit = applied > compacted;
     }
 
@@ -123,7 +128,7 @@ impl SnapshotSchedule {
     /// Makes a snapshot due now, unless one is being written.
     pub const fn request(&mut self) {
         if self.writing.is_none() {
-            self.entries = u64::MAX;
+            self.log_entries = REQUESTED;
             self.awaits_commit = false;
         }
     }
@@ -147,7 +152,7 @@ impl SnapshotSchedule {
                 if *is_first {
                     self.restart(0);
                 }
-                self.size = self.size.saturating_add(commands.weight_bytes());
+                self.snapshot_bytes = self.snapshot_bytes.saturating_add(commands.weight_bytes());
                 self.loaded += u64::from(*is_last);
             }
             _ => {}
@@ -156,14 +161,14 @@ impl SnapshotSchedule {
 
     fn grow<T: Command>(&mut self, batch: &Batch<T>) {
         self.awaits_commit = false;
-        self.entries = self.entries.saturating_add(batch.len() as u64);
-        self.bytes = self.bytes.saturating_add(batch.weight_bytes());
+        self.log_entries = self.log_entries.saturating_add(batch.len() as u64);
+        self.log_bytes = self.log_bytes.saturating_add(batch.weight_bytes());
     }
 
-    const fn restart(&mut self, size: usize) {
-        self.entries = 0;
-        self.bytes = 0;
-        self.size = size;
+    const fn restart(&mut self, snapshot_bytes: usize) {
+        self.log_entries = 0;
+        self.log_bytes = 0;
+        self.snapshot_bytes = snapshot_bytes;
         self.writing = None;
     }
 
@@ -187,8 +192,11 @@ impl SnapshotSchedule {
             Some(_) => SnapshotAction::Continue,
             None if self.awaits_commit => SnapshotAction::Rest,
             None => {
-                let is_due = has_reached(self.entries, self.entries_min.max(keys as u64))
-                    || has_reached(self.bytes as u64, self.bytes_min.max(self.size) as u64);
+                let is_due = has_reached(self.log_entries, self.entries_min.max(keys as u64))
+                    || has_reached(
+                        self.log_bytes as u64,
+                        self.bytes_min.max(self.snapshot_bytes) as u64,
+                    );
                 if is_due { SnapshotAction::Begin } else { SnapshotAction::Rest }
             }
         }
@@ -196,6 +204,9 @@ impl SnapshotSchedule {
 
     /// Builds the request for the next chunk. The first chunk fixes the snapshot's index at
     /// `applied`; later values are ignored.
+    ///
+    /// Every chunk has the ID `RequestId(0)`. Give your own requests other IDs, if you match final
+    /// events to requests by their ID.
     pub fn next_chunk<T: Command>(
         &mut self,
         applied: Index,
@@ -205,7 +216,7 @@ impl SnapshotSchedule {
         let begun = self.writing.take();
         if begun.is_none() {
             // The entries that follow belong to the next snapshot.
-            self.restart(self.size);
+            self.restart(self.snapshot_bytes);
         }
 
         let mut writing =
@@ -215,7 +226,7 @@ impl SnapshotSchedule {
 
         // The size of this snapshot sets the threshold for the next one.
         if is_last {
-            self.size = writing.bytes;
+            self.snapshot_bytes = writing.bytes;
             self.taken += 1;
         } else {
             writing.part = None;
