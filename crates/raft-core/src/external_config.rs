@@ -1,9 +1,12 @@
-//! Settings for external snapshots.
+//! The settings of [`Config`] for external snapshots and for snapshot transfers.
+//!
+//! This is not a child of `config`, because rustdoc would then list these methods before
+//! [`Config::new`].
 
 use core::time::Duration;
 
-use super::{Config, nanos};
-use crate::Position;
+use crate::config::nanos;
+use crate::{Config, Position};
 
 impl Config {
     /// Enables [external snapshots](crate::docs::external_snapshots): the application's database
