@@ -166,7 +166,8 @@ impl Config {
     }
 
     /// Sets how long a follower waits for the leader before it starts an election: between this
-    /// and twice this. Default: 150 ms. Keep it well above a network round trip plus an fsync.
+    /// and twice this. Default: 150 ms. Keep it at least five times the sum of a round trip and an
+    /// fsync.
     pub const fn election_timeout(mut self, timeout: Duration) -> Self {
         self.election_timeout = timeout;
         self

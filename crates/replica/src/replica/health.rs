@@ -236,7 +236,7 @@ impl<M: Machine, W> Replica<M, W> {
         let timeout_ms = self.raft.config().election_timeout_min().as_millis();
         let text = format_args!(
             "the cluster keeps electing leaders: `election_timeout` is {timeout_ms} ms, and should \
-             be several times a network round trip plus an fsync"
+             be at least five times the sum of a round trip and an fsync"
         );
         (elections.len() == ELECTIONS_MAX && is_recent)
             .then(|| Warning::new("repeated-elections", text))
