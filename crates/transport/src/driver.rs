@@ -99,14 +99,14 @@ use core::{fmt, mem};
 #[cfg(doc)]
 use crate::Transport;
 use crate::environment::{EffectOf, Gate, Seeded, StepMonitor, is_wake_due};
-use crate::{
-    Context, Effect, Effects, Input, Limits, NodeId, Process, Recover, Stored, Time, Token, Warning,
-};
+use crate::{Context, Effect, Effects, Input, Limits, NodeId, Process, Time, Token, Warning};
 
 #[cfg(feature = "std")]
 mod clock;
 #[cfg(feature = "std")]
 pub use clock::SystemClock;
+
+mod constructors;
 
 mod parts;
 pub use parts::{Busy, DriverError, Now, Output, OutputOf, Shutdown};
@@ -120,6 +120,17 @@ const READY_MAX: usize = 4_096;
 const WARNINGS_MAX: usize = 256;
 
 /// The event loop state of one node. The [module documentation](self) shows the loop.
+///
+/// Create it with [`recover`](Self::recover), and pass it client requests with
+/// [`request`](Self::request). The other calls of the loop depend on your network:
+///
+/// | network | for messages and timers | for the results |
+/// |---|---|---|
+/// | a [`Transport`] | [`pump`](Self::pump) | [`next_output`](Self::next_output) |
+/// | any other | [`receive`](Self::receive), and [`wake`](Self::wake) at the [`deadline`](Self::deadline) | [`next_effect`](Self::next_effect) |
+///
+/// Write each record that it returns, and call [`durable`](Self::durable) after the fsync. Without a
+/// `Transport`, also call [`fit`](Self::fit) once at the start, with the size limit of your frames.
 pub struct Driver<P: Process> {
     node: NodeId,
     process: P,
@@ -162,93 +173,7 @@ impl StepMonitor for FullDisk {
     }
 }
 
-impl<P: Recover> Driver<P> {
-    /// Rebuilds the process of `node` from its durable records; a new node has none. See
-    /// [`Recover::recover`] for their order, and [`new`](Self::new) for `seed`.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`Recover::recover`].
-    pub fn recover(
-        node: NodeId,
-        config: &P::Config,
-        records: Vec<Stored<P::Record>>,
-        seed: u64,
-    ) -> Result<Self, P::Error> {
-        let (process, effects) = P::resume(config, records)?;
-        Ok(Self::new(node, process, effects, seed))
-    }
-}
-
 impl<P: Process> Driver<P> {
-    /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned.
-    ///
-    /// `seed` determines the random choices of the process, such as election timeouts. It must
-    /// differ between nodes and between restarts, so a server should take it from the operating
-    /// system.
-    #[must_use]
-    pub fn new(node: NodeId, process: P, effects: Effects<P>, seed: u64) -> Self {
-        let durable_to = effects.last_token();
-        Self {
-            node,
-            process,
-            effects,
-            gate: Gate::resume(durable_to),
-            ready: VecDeque::new(),
-            choices: Seeded::new(seed),
-            now: Now::from(Time::ZERO),
-            stepped: 0,
-            written_to: durable_to,
-            sync_to: durable_to,
-            is_started: false,
-            is_disk_full: false,
-            was_full: false,
-            dropped: 0,
-            bytes_max: None,
-            warnings: Vec::new(),
-            unreachable: BTreeSet::new(),
-            failure: None,
-        }
-    }
-
-    /// Sets the limits of the gate before the first input, for example with
-    /// [`Gate::with_bytes_max`].
-    #[must_use]
-    pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
-        self.gate = configure(self.gate);
-        self
-    }
-
-    /// Sets the result of [`Context::is_disk_full`] in later steps.
-    pub const fn set_disk_full(&mut self, is_full: bool) {
-        self.is_disk_full = is_full;
-    }
-
-    /// Adapts the process to a size limit for messages and records, before the first input.
-    ///
-    /// [`pump`](Self::pump) does this for the [limit of its transport](Transport::bytes_max). Call
-    /// it yourself if another input precedes the first `pump`, if the log has a lower limit, or to
-    /// let the process [measure](Limits::measured_by) values instead of estimating their size.
-    ///
-    /// # Errors
-    ///
-    /// [`DriverError::Limit`] if the process cannot meet the limit; the driver then stops
-    /// permanently. [`DriverError::LateLimit`] if the process has started, or was fitted before.
-    pub fn fit(&mut self, limits: Limits<P::Record>) -> Result<(), DriverError> {
-        self.check()?;
-        let bytes_max = limits.bytes_max();
-        if self.is_started || self.bytes_max.is_some() {
-            return Err(DriverError::LateLimit { bytes_max });
-        }
-
-        self.bytes_max = Some(bytes_max);
-        match self.process.fit(limits) {
-            Ok(()) => self.process.fit_messages(limits.inside(0)),
-            Err(error) => self.failure = Some(error.into()),
-        }
-        self.check()
-    }
-
     /// Passes a request from the local client to the process.
     ///
     /// # Errors
@@ -374,6 +299,44 @@ impl<P: Process> Driver<P> {
     #[must_use]
     pub const fn dropped(&self) -> u64 {
         self.dropped
+    }
+
+    /// Sets the limits of the gate before the first input, for example with
+    /// [`Gate::with_bytes_max`].
+    #[must_use]
+    pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
+        self.gate = configure(self.gate);
+        self
+    }
+
+    /// Sets the result of [`Context::is_disk_full`] in later steps.
+    pub const fn set_disk_full(&mut self, is_full: bool) {
+        self.is_disk_full = is_full;
+    }
+
+    /// Adapts the process to a size limit for messages and records, before the first input.
+    ///
+    /// [`pump`](Self::pump) does this for the [limit of its transport](Transport::bytes_max). Call
+    /// it yourself if another input precedes the first `pump`, if the log has a lower limit, or to
+    /// let the process [measure](Limits::measured_by) values instead of estimating their size.
+    ///
+    /// # Errors
+    ///
+    /// [`DriverError::Limit`] if the process cannot meet the limit; the driver then stops
+    /// permanently. [`DriverError::LateLimit`] if the process has started, or was fitted before.
+    pub fn fit(&mut self, limits: Limits<P::Record>) -> Result<(), DriverError> {
+        self.check()?;
+        let bytes_max = limits.bytes_max();
+        if self.is_started || self.bytes_max.is_some() {
+            return Err(DriverError::LateLimit { bytes_max });
+        }
+
+        self.bytes_max = Some(bytes_max);
+        match self.process.fit(limits) {
+            Ok(()) => self.process.fit_messages(limits.inside(0)),
+            Err(error) => self.failure = Some(error.into()),
+        }
+        self.check()
     }
 
     fn input(&mut self, input: Input<P>, now: Now) {
