@@ -8,7 +8,6 @@ use transport::NodeId;
 
 #[cfg(feature = "serde")]
 mod channels;
-mod restore;
 
 /// The ID of a snapshot, unique across nodes and restarts.
 ///
@@ -38,6 +37,11 @@ impl fmt::Display for SnapshotId {
 }
 
 /// A consistent global state: the state of every process and of every channel.
+///
+/// A [`SnapshotRequest::Take`](crate::SnapshotRequest::Take) produces one, in
+/// [`SnapshotEvent::Taken`](crate::SnapshotEvent::Taken). Read it through [`states`](Self::states) and
+/// [`channel`](Self::channel), or start a new cluster from it with
+/// [`restore_checked`](Self::restore_checked).
 ///
 /// The system may never have been in this state at any instant, but it could have been. The state
 /// is reachable from the one in which the snapshot started, and the one in which the snapshot ended

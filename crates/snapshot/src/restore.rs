@@ -6,6 +6,8 @@
 mod checked;
 pub use checked::{CheckedConfig, CheckedError, CheckedRecord, CheckedRestore, RestoreId};
 
+mod plan;
+
 pub use crate::error::RestoreError;
 pub use crate::restored::{RestoredConfig, RestoredRecord};
 

@@ -9,8 +9,8 @@ use core::mem;
 
 use transport::NodeId;
 
+use super::{CheckedConfig, RestoreError, RestoreId, RestoredConfig};
 use crate::GlobalSnapshot;
-use crate::restore::{CheckedConfig, RestoreError, RestoreId, RestoredConfig};
 
 impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`CheckedRestore`](crate::restore::CheckedRestore) process
