@@ -19,6 +19,10 @@
 //! Under heavy loss the count always lags. So after a loss, and while the link shows no queue, each
 //! timeout sends several probes, and any reply counts as theirs. A queue shows in a late reply, or
 //! in a round with more replies than it and the previous one had probes.
+//!
+//! The constants below are heuristics, and come from no paper. They affect how soon a loss is
+//! repaired, and how many frames that costs. `tests/behaviour/slow_links.rs` bounds both, for links
+//! with a long queue and for links that lose up to half of their frames.
 
 use core::mem;
 
@@ -27,19 +31,25 @@ use transport::Time;
 /// Further consecutive probes without a reply are not counted, which bounds the lag after a long
 /// outage. No queue explains such a silence: 14 minutes with the default `repeat_ns`.
 const SILENT_PROBES_MAX: u32 = 1_024;
-/// The number of probes per timeout on a fast link that loses frames.
+/// The number of probes per timeout on a lossy link without a queue. If half of all frames are lost,
+/// one probe gets a reply in a quarter of the rounds, and eight get one in nine rounds of ten.
 const REDUNDANT_PROBES: u32 = 8;
-/// The number of timeouts after a loss for which the link counts as such.
+/// After a loss, this many timeouts send [`REDUNDANT_PROBES`]. Each further loss renews the count,
+/// so its limit only bounds the probes to a peer that has stopped replying.
 const REDUNDANT_TIMEOUTS: u32 = 16;
-/// The delay of a reply that jitter does not explain, in `repeat_ns`.
+/// A reply shows a queue if it arrives this many `repeat_ns` after the latest probe. One `repeat_ns`
+/// already exceeds a round trip, so jitter does not explain such a delay.
 const LATE_TIMEOUTS: u64 = 6;
-/// The number of rounds with a reply for which a sign of a queue counts.
+/// After a sign of a queue, the link is assumed to have one for this many rounds. Only rounds with a
+/// reply count, because silence does not show that the queue has drained.
 const QUEUE_ROUNDS: u32 = 4;
 
 /// The probes to one peer.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Probes {
+    /// The number of probes sent, without those beyond [`SILENT_PROBES_MAX`].
     sent: u64,
+    /// When the latest probe was sent.
     sent_at: Time,
     /// The number of probes since the last reply or acknowledgement.
     silent: u32,
@@ -49,9 +59,12 @@ pub(super) struct Probes {
     settled: u64,
     /// The number of further timeouts with [`REDUNDANT_PROBES`].
     redundant_timeouts: u32,
-    /// The rest of [`QUEUE_ROUNDS`]. A quick acknowledgement ends them.
+    /// The number of further rounds in which the link is assumed to have a queue. A quick
+    /// acknowledgement resets it to 0.
     queue_rounds: u32,
+    /// The round since the latest timeout.
     round: Round,
+    /// The round before it, whose probes may get their replies in this one.
     previous_round: Round,
 }
 
@@ -65,18 +78,24 @@ struct Round {
 /// The transmissions of one message.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Transmissions {
+    /// The number of probes sent before its first transmission.
     probes_before_first: u64,
+    /// The number of probes sent before its latest transmission.
     probes_before_last: u64,
     /// The number of retransmissions after a detected loss.
     pub(super) copies: u32,
+    /// When the latest of them was sent.
     copied_at: Time,
 }
 
 /// What a reply says about the oldest message.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Verdict {
+    /// The message or its acknowledgement was lost.
     Lost,
+    /// The reply proves nothing. It was quick, so the count of replies may lag.
     ProbeAgain,
+    /// The message may still be in a queue.
     Wait,
 }
 
@@ -96,6 +115,7 @@ impl Probes {
         REDUNDANT_PROBES
     }
 
+    /// Counts a probe that is sent now.
     pub(super) const fn on_probe(&mut self, now: Time) {
         if self.silent < SILENT_PROBES_MAX {
             self.silent += 1;
@@ -105,6 +125,7 @@ impl Probes {
         self.round.probes = self.round.probes.saturating_add(1);
     }
 
+    /// Counts a reply, and notes whether it shows a queue.
     pub(super) fn on_reply(&mut self, now: Time, repeat_ns: u64) {
         self.round.replies = self.round.replies.saturating_add(1);
         let is_late = now >= self.sent_at.plus_nanos(repeat_ns.saturating_mul(LATE_TIMEOUTS));
@@ -120,14 +141,21 @@ impl Probes {
 
     /// Interprets the last reply, given that `oldest` is overdue.
     pub(super) fn verdict(&mut self, oldest: Transmissions, now: Time, repeat_ns: u64) -> Verdict {
+        // A probe that was sent after the message has left the network.
+        let is_overtaken = self.answered > oldest.probes_before_last;
+
         // The wait has no upper limit, so it outgrows any queue.
+        let was_lost_before = oldest.copies > 0;
         let factor = 4_u64.saturating_pow(oldest.copies);
         let wait_ns = repeat_ns.saturating_mul(factor);
-        let is_copy_old = oldest.copies > 0 && now >= oldest.copied_at.plus_nanos(wait_ns);
-        let is_reply_fresh =
-            self.is_fast_and_lossy() || oldest.copies > 0 && self.queue_rounds == 0;
-        if self.answered > oldest.probes_before_last || is_copy_old || is_reply_fresh {
-            if self.queue_rounds == 0 {
+        let is_copy_old = was_lost_before && now >= oldest.copied_at.plus_nanos(wait_ns);
+
+        // On a lossy link the count lags. But without a queue, any reply belongs to a recent probe.
+        let is_lossy_without_queue =
+            self.is_fast_and_lossy() || (was_lost_before && !self.has_queue());
+
+        if is_overtaken || is_copy_old || is_lossy_without_queue {
+            if !self.has_queue() {
                 self.redundant_timeouts = REDUNDANT_TIMEOUTS;
             }
             self.settled = self.answered;
@@ -164,12 +192,19 @@ impl Probes {
         }
     }
 
+    /// Notes that a message is retransmitted now, after a detected loss.
     pub(super) const fn record_copy(&self, message: &mut Transmissions, now: Time) {
         message.probes_before_last = self.sent;
         message.copies = message.copies.saturating_add(1);
         message.copied_at = now;
     }
 
+    /// Whether the link has recently shown a queue.
+    const fn has_queue(&self) -> bool {
+        self.queue_rounds > 0
+    }
+
+    /// Whether the link has recently lost a message, and has shown no queue since.
     pub(super) const fn is_fast_and_lossy(&self) -> bool {
         self.redundant_timeouts > 0
     }
