@@ -57,6 +57,9 @@ pub enum Direction {
 /// A recorder that adds the journal length, which is the position of the cut, to the state that `R`
 /// records.
 ///
+/// The name refers to the [`Page`] at which the journal lay open, as with a bookmark. Nothing is split
+/// into pages.
+///
 /// ```
 /// use snapshot::bank::Bank;
 /// use snapshot::verify::{Journaled, Paged};
@@ -67,7 +70,8 @@ pub enum Direction {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Paged<R>(core::marker::PhantomData<R>);
 
-/// A recorded state with the journal length at the time of recording.
+/// A recorded state with its position in the journal: the journal length at the time of recording.
+#[doc(alias = "JournalPosition")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Page<S> {
@@ -114,16 +118,10 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
     transport::forward_process!(process: P);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Message { from, message } => {
-                self.append(Direction::Received, from, &message);
-                Input::Message { from, message }
-            }
-            Input::Start => Input::Start,
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
+        if let Input::Message { from, message } = &input {
+            self.append(Direction::Received, *from, message);
+        }
+        let input = Self::inner_input(input);
 
         let mut effects = mem::take(&mut self.effects);
         cx.nested_sharing(&mut effects, |cx| self.process.step(input, cx));
@@ -144,6 +142,18 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
 impl<P: Process<Message: Clone>> Journaled<P> {
     fn append(&mut self, direction: Direction, peer: NodeId, message: &P::Message) {
         self.journal.push(JournalEntry { direction, peer, message: message.clone() });
+    }
+
+    /// The same input, typed for the inner process. `Input` is generic over the process, so even
+    /// equal contents need a conversion.
+    fn inner_input(input: Input<Self>) -> Input<P> {
+        match input {
+            Input::Start => Input::Start,
+            Input::Message { from, message } => Input::Message { from, message },
+            Input::Request(request) => Input::Request(request),
+            Input::Durable(token) => Input::Durable(token),
+            Input::Wake => Input::Wake,
+        }
     }
 }
 
