@@ -199,7 +199,8 @@ impl Pacing {
         cx.send_early(to, self.links.entry(to).or_default().probe(Kind::Offer));
     }
 
-    /// Counts a `Rejoin` request with a large response. Returns whether that needs no receipt.
+    /// Counts a `Rejoin` request with a large response. Returns whether a copy is due, even
+    /// without a receipt.
     pub(super) fn on_rejoin(&mut self, from: NodeId, nonce: u64, is_repeated: bool) -> bool {
         let link = self.links.entry(from).or_default();
         let repeats = if is_repeated { link.repeated_rejoins.saturating_add(1) } else { 0 };
