@@ -25,8 +25,8 @@ use super::{coverage, replies};
 /// The start of the reply to a script that exceeds the server's limits.
 const REJECTED: &[u8] = b"-ERR script refused";
 
-/// The version of RESP for replies that nobody reads.
-const RESP2: u8 = 2;
+/// The version of RESP for the calls that the checks construct.
+pub(super) const RESP2: u8 = 2;
 
 /// The members of sorted sets that the generated commands use.
 const MEMBERS: [&str; 5] = ["0", "1", "2", "3", "4"];

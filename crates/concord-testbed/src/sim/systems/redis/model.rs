@@ -20,7 +20,7 @@ use transport::sorted::{SortedMap, SortedSet};
 use transport::{Bytes, NodeId, Time};
 
 use super::coverage;
-use super::effects::Effects;
+use super::effects::{Effects, RESP2};
 use super::entry::{EXACT_VERSION, Entry, is_preamble};
 use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
@@ -176,15 +176,22 @@ impl Model {
 
     /// Records a request, whose number is its index in `requests`.
     pub(super) fn on_request(&mut self, node: NodeId, kind: Kind, calls: Calls, sent: Time) {
-        let is_random = calls.names().any(|name| RANDOM.contains(&name));
+        let is_read = kind == Kind::Read;
+        let read = is_read.then(|| calls.clone());
+        let timed = if is_read { self.reads.on_read(node, &calls) } else { None };
+
+        // The model cannot predict a random read, so it allows any reply.
+        let is_random_read = is_read && calls.names().any(|name| RANDOM.contains(&name));
+        let replies = if is_random_read { None } else { Some(Vec::new()) };
+
         let mut tracked = TrackedRequest {
             node,
             sent,
             kind,
-            read: (kind == Kind::Read).then(|| calls.clone()),
-            timed: (kind == Kind::Read).then(|| self.reads.on_read(node, &calls)).flatten(),
             calls,
-            replies: (kind != Kind::Read || !is_random).then(Vec::new),
+            read,
+            timed,
+            replies,
             is_executed: false,
             is_reported_not_executed: false,
             waiter_id: None,
@@ -229,20 +236,7 @@ impl Model {
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
         self.check_effects(command, &calls, &reply, is_exact, &mut before)?;
 
-        let name = |call: &[&[u8]]| Bytes::from(call[1..3].join(&b' '));
-        let request = match &calls[..] {
-            [.., header, call] if header[0] == b"AWAIT" => {
-                let request = parse_tag(call);
-                match request.filter(|_| would_block(&reply)) {
-                    Some(request) => self.on_wait(request, name(header), call, &reply),
-                    None => drop(self.queued.remove(&name(header))),
-                }
-                request.filter(|_| !would_block(&reply))
-            }
-            [.., call] if call[0] == b"LEAVE" => self.queued.remove(&name(call)).and(None),
-            [.., call] if call[0] == b"EXISTS" => parse_tag(call),
-            _ => None,
-        };
+        let request = self.track_entry(&calls, &reply);
 
         self.allow_reads_within(index, command, &calls, before);
         for &number in self.pending.iter() {
@@ -267,6 +261,32 @@ impl Model {
             }
         }
         Ok(request)
+    }
+
+    /// Updates the wait queues with an entry, and returns the request that the entry executes.
+    fn track_entry(&mut self, calls: &[Vec<&[u8]>], reply: &[u8]) -> Option<usize> {
+        let waiter_id = |call: &[&[u8]]| Bytes::from(call[1..3].join(&b' '));
+        match calls {
+            // An attempt of a blocking command. It executes the request unless it finds no element.
+            [.., header, call] if header[0] == b"AWAIT" => match parse_tag(call) {
+                Some(request) if would_block(reply) => {
+                    self.on_wait(request, waiter_id(header), call, reply);
+                    None
+                }
+                request => {
+                    self.queued.remove(&waiter_id(header));
+                    request
+                }
+            },
+            // A blocked client stops waiting.
+            [.., call] if call[0] == b"LEAVE" => {
+                self.queued.remove(&waiter_id(call));
+                None
+            }
+            // Any other request ends with a call that only carries its tag.
+            [.., call] if call[0] == b"EXISTS" => parse_tag(call),
+            _ => None,
+        }
     }
 
     /// Checks the entry that was just applied against the rules that are independent of the
@@ -331,7 +351,7 @@ impl Model {
             let mut state = before();
             state.apply(
                 index,
-                &Command { time_ms: command.time_ms, calls: prefix.finish(2) },
+                &Command { time_ms: command.time_ms, calls: prefix.finish(RESP2) },
                 None,
             );
             for &number in self.pending.iter() {
@@ -451,10 +471,14 @@ impl Model {
     pub(super) fn has_stale_waits(&self) -> bool {
         self.queued.values().any(|request| {
             let tracked = &self.requests[*request];
-            let has_timed_out = matches!(tracked.kind, Kind::Blocking(Some(_)));
+            let has_timeout = matches!(tracked.kind, Kind::Blocking(Some(_)));
             let is_connected =
                 self.pending.contains(request) && self.members.contains(&tracked.node);
-            (!is_connected && !has_timed_out || tracked.is_requeued) && tracked.read.is_none()
+            let is_abandoned = !is_connected && !has_timeout;
+
+            // A blocked reader takes no element, so none is reserved for it.
+            let takes_elements = tracked.read.is_none();
+            takes_elements && (is_abandoned || tracked.is_requeued)
         })
     }
 }
