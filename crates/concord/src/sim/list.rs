@@ -34,15 +34,12 @@ mod tests {
             let about = protocol.entry().about;
             let link = |name: &&str| format!("[`{name}`](../../{name})");
             let crates: Vec<String> = about.crates.iter().map(link).collect();
-            let mut checked = about.checked.to_owned();
-            if !about.assumes.is_empty() {
-                checked = format!("{checked}; {}", about.assumes);
-            }
             format!(
-                "| `{}` | {} | {} | {checked} | {} |",
+                "| `{}` | {} | {} | {} | {} |",
                 about.name,
                 about.what,
                 about.promise,
+                about.checked,
                 crates.join(", ")
             )
         }));

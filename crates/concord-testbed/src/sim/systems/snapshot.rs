@@ -91,7 +91,7 @@ impl System for Snapshot {
         name: "snapshot",
         what: "Chandy-Lamport snapshots of banks, over links made FIFO",
         promise: "every completed snapshot is a consistent cut with exact channel states; each terminates once; a restore continues from the cut",
-        checked: "vector clocks, channel journals, conservation of money, and marker counts; after a crash or message loss, money and markers only in the final snapshots; restored states and channels at every start",
+        checked: "vector clocks, channel journals, conservation of money, marker counts, restored states",
         crates: &["snapshot", "clocks"],
         assumes: "torn writes are left out, because the banks hardly write, and crashes already interrupt a restore",
         gives_up: None,
