@@ -57,8 +57,7 @@ pub enum Direction {
 /// A recorder that adds the journal length, which is the position of the cut, to the state that `R`
 /// records.
 ///
-/// The name refers to the [`Page`] at which the journal lay open, as with a bookmark. Nothing is split
-/// into pages.
+/// Despite the name, it splits nothing into pages: a [`Page`] is one state with that position.
 ///
 /// ```
 /// use snapshot::bank::Bank;

@@ -35,7 +35,7 @@ const SILENT_PROBES_MAX: u32 = 1_024;
 /// one probe gets a reply in a quarter of the rounds, and eight get one in nine rounds of ten.
 const REDUNDANT_PROBES: u32 = 8;
 /// After a loss, this many timeouts send [`REDUNDANT_PROBES`]. Each further loss renews the count,
-/// so its limit only bounds the probes to a peer that has stopped replying.
+/// so it bounds the extra probes once the losses have ended or the peer is down.
 const REDUNDANT_TIMEOUTS: u32 = 16;
 /// A reply shows a queue if it arrives this many `repeat_ns` after the latest probe. One `repeat_ns`
 /// already exceeds a round trip, so jitter does not explain such a delay.
