@@ -2,6 +2,10 @@
 //!
 //! Each CRDT is serialized as a pair of sequences. Maps are avoided, because JSON allows only
 //! string keys.
+//!
+//! Keys, elements and actors are written in ascending order, but read in any order. Their `Ord`
+//! belongs to the application, and can change while their encoding does not, as when the variants
+//! of an enum are reordered. Duplicates are rejected.
 
 mod causal;
 mod record;
@@ -23,17 +27,43 @@ impl<C: Copy + IntoIterator<Item: Serialize>> Serialize for Items<C> {
     }
 }
 
+/// Sorts decoded items by `key`, and fails with the message `duplicate` if two keys are equal.
+///
+/// Sorted input takes one comparison per item. Other input takes O(n log n), and no allocation.
+#[inline]
+fn sort_distinct<T, K: Ord, E: Error>(
+    items: &mut [T],
+    key: impl Fn(&T) -> &K,
+    duplicate: &str,
+) -> Result<(), E> {
+    if items.is_sorted_by(|a, b| key(a) < key(b)) {
+        return Ok(());
+    }
+    sort_reordered(items, key, duplicate)
+}
+
+/// The rare case of [`sort_distinct`], which is kept out of the decoding loops.
+#[cold]
+#[inline(never)]
+fn sort_reordered<T, K: Ord, E: Error>(
+    items: &mut [T],
+    key: impl Fn(&T) -> &K,
+    duplicate: &str,
+) -> Result<(), E> {
+    items.sort_unstable_by(|a, b| key(a).cmp(key(b)));
+    let has_duplicate = items.windows(2).any(|pair| key(&pair[0]) == key(&pair[1]));
+    if has_duplicate { Err(E::custom(duplicate)) } else { Ok(()) }
+}
+
+/// Accepts the actors in any order, unlike the `Deserialize` of `VersionVector`.
 fn vector<A: Ord + Clone, E: Error>(pairs: Vec<(A, u64)>) -> Result<VersionVector<A>, E> {
     VersionVector::from_pairs(pairs).map_err(E::custom)
 }
 
-fn check_dots<'a, A: Ord + Clone + 'a, E: Error>(
-    mut dots: impl Iterator<Item = &'a Dot<A>> + Clone,
+fn check_covered<'a, A: Ord + Clone + 'a, E: Error>(
+    mut dots: impl Iterator<Item = &'a Dot<A>>,
     seen: &VersionVector<A>,
 ) -> Result<(), E> {
-    if !dots.clone().is_sorted_by(|a, b| a < b) {
-        return Err(E::custom("the dots are not in ascending order"));
-    }
     if !dots.all(|dot| seen.contains(dot)) {
         return Err(E::custom("the version vector does not cover a dot"));
     }
@@ -65,16 +95,15 @@ where
     A: Deserialize<'de> + Ord + Clone,
 {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (seen, elements) = <(_, Vec<(T, Vec<Dot<A>>)>)>::deserialize(deserializer)?;
+        let (seen, mut elements) = <(_, Vec<(T, Vec<Dot<A>>)>)>::deserialize(deserializer)?;
         let seen = vector(seen)?;
-        if !elements.is_sorted_by(|a, b| a.0 < b.0) {
-            return Err(D::Error::custom("the elements are not in ascending order"));
-        }
-        for (_, dots) in &elements {
+        sort_distinct(&mut elements, |(element, _)| element, "an element occurs twice")?;
+        for (_, dots) in &mut elements {
             if dots.is_empty() {
                 return Err(D::Error::custom("an element has no dot"));
             }
-            check_dots(dots.iter(), &seen)?;
+            sort_distinct(dots, |dot| dot, "a dot occurs twice in an element")?;
+            check_covered(dots.iter(), &seen)?;
         }
         Ok(Self { seen, elements: elements.into_iter().collect() })
     }
@@ -92,9 +121,10 @@ where
     A: Deserialize<'de> + Ord + Clone,
 {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (seen, values) = <(_, Vec<(Dot<A>, T)>)>::deserialize(deserializer)?;
+        let (seen, mut values) = <(_, Vec<(Dot<A>, T)>)>::deserialize(deserializer)?;
         let seen = vector(seen)?;
-        check_dots(values.iter().map(|(dot, _)| dot), &seen)?;
+        sort_distinct(&mut values, |(dot, _)| dot, "a dot occurs twice in a register")?;
+        check_covered(values.iter().map(|(dot, _)| dot), &seen)?;
         Ok(Self { seen, values })
     }
 }

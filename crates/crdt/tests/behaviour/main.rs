@@ -7,6 +7,8 @@ mod deltas;
 mod map;
 mod model;
 mod records;
+#[cfg(feature = "serde")]
+mod reordering;
 mod retired_actors;
 mod reuse;
 #[cfg(feature = "serde")]

@@ -11,11 +11,11 @@ use serde::de::DeserializeOwned;
 
 use crate::model::{Simulation, Subject, Todo};
 
-fn bincode(value: &impl Serialize) -> Vec<u8> {
+pub(crate) fn bincode(value: &impl Serialize) -> Vec<u8> {
     bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap()
 }
 
-fn json(value: &impl Serialize) -> String {
+pub(crate) fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).unwrap()
 }
 
@@ -30,7 +30,7 @@ fn assert_encoding<T: Debug + DeserializeOwned + PartialEq + Serialize>(value: &
     round_trip(value);
 }
 
-fn assert_rejected<T: Debug + DeserializeOwned>(encoded: &str, reason: &str) {
+pub(crate) fn assert_rejected<T: Debug + DeserializeOwned>(encoded: &str, reason: &str) {
     let error = serde_json::from_str::<T>(encoded).unwrap_err().to_string();
     assert!(error.contains(reason), "{encoded}: {error}");
 }
@@ -131,11 +131,11 @@ fn removed_keys_leave_one_range_per_actor() {
 #[test]
 fn invalid_encodings_are_rejected() {
     for (seen, reason) in [
-        ("[[2,[[1,1]]],[1,[[1,1]]]]", "actors are not in ascending order"),
         ("[[1,[]]]", "no run"),
         ("[[1,[[0,1]]]]", "nonzero"),
         ("[[1,[[2,1]]]]", "a run has no dot"),
         ("[[1,[[1,2],[3,4]]]]", "touch"),
+        ("[[1,[[4,4],[1,2]]]]", "do not ascend"),
     ] {
         assert_rejected::<DeltaSet<u8, u8>>(&format!("[{seen},[]]"), reason);
     }
@@ -143,8 +143,6 @@ fn invalid_encodings_are_rejected() {
     for (store, reason) in [
         ("[[7,[]]]", "no dot"),
         ("[[7,[[1,3,null]]]]", "not seen"),
-        ("[[7,[[1,2,null],[1,1,null]]]]", "dots are not in ascending order"),
-        ("[[8,[[1,1,null]]],[7,[[1,2,null]]]]", "keys are not in ascending order"),
         ("[[7,[[1,1,null]]],[8,[[1,1,null]]]]", "occurs twice"),
     ] {
         assert_rejected::<DeltaSet<u8, u8>>(&format!("[[[1,[[1,2]]]],{store}]"), reason);
@@ -154,5 +152,5 @@ fn invalid_encodings_are_rejected() {
     assert_rejected::<Summary<u8>>("[[],[[1,[[1,1]]]]]", "not seen");
 
     let sum = r#"[{"actor":1,"counter":1},{"last":1,"total":5}]"#;
-    assert_rejected::<ReadContext<u8>>(&format!("[[],[{sum},{sum}]]"), "ascending");
+    assert_rejected::<ReadContext<u8>>(&format!("[[],[{sum},{sum}]]"), "a sum occurs twice");
 }

@@ -45,8 +45,8 @@ fn invalid_states_are_rejected() {
     let dot = r#"{"actor":1,"counter":2}"#;
     for (json, reason) in [
         (format!("[[[1,1]],[[7,[{dot}]]]]"), "does not cover"),
-        (format!("[[[1,2]],[[7,[{dot},{dot}]]]]"), "dots are not in ascending order"),
-        (format!("[[[1,2]],[[7,[{dot}]],[7,[{dot}]]]]"), "elements are not in ascending order"),
+        (format!("[[[1,2]],[[7,[{dot},{dot}]]]]"), "a dot occurs twice"),
+        (format!("[[[1,2]],[[7,[{dot}]],[7,[{dot}]]]]"), "an element occurs twice"),
         ("[[[1,2]],[[7,[]]]]".to_owned(), "no dot"),
     ] {
         let error = serde_json::from_str::<OrSet<u8, u8>>(&json).unwrap_err().to_string();
