@@ -8,7 +8,7 @@
 //! | [`Counter`](crate::Counter) | `value` | `add` |
 //! | [`DeltaSet`](crate::DeltaSet) | `contains`, `iter`, `len` | `insert`, `remove`, `clear` |
 //! | [`MvRegister`](crate::MvRegister) | `values` | `set` |
-//! | [`LwwRegister`](crate::LwwRegister) | `get`, `stamp` | `set`, `set_at` |
+//! | [`LwwRegister`](crate::LwwRegister) | `get`, `stamp`, `writer` | `set`, `set_at` |
 //! | [`OrMap`](crate::OrMap) | `get`, `contains_key`, `iter`, `keys`, `len` | `update`, `remove`, `clear` |
 //! | a [`record!`](crate::record!) of these | `field` | `field` |
 //!

@@ -37,27 +37,38 @@ impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, LwwRegister<T, A>> {
     /// The value with the greatest timestamp and actor among the concurrent writes.
     #[must_use]
     pub fn get(self) -> &'a T {
-        &self.winner().1
+        let (_, (_, value)) = self.winner();
+        value
     }
 
     /// The timestamp of the value.
     pub fn stamp(self) -> HlcStamp {
-        self.winner().0
+        let (_, (stamp, _)) = self.winner();
+        *stamp
     }
 
-    fn winner(self) -> &'a (HlcStamp, T) {
+    /// The actor that wrote the value.
+    #[doc(alias = "actor")]
+    #[must_use]
+    pub fn writer(self) -> &'a A {
+        let (dot, _) = self.winner();
+        &dot.actor
+    }
+
+    fn winner(self) -> &'a (Dot<A>, (HlcStamp, T)) {
         let rank = |(dot, (stamp, _)): &'a (Dot<A>, (HlcStamp, T))| (*stamp, dot);
 
         // A view exists only for a value with at least one entry.
         let entries = self.store.entries();
         let best = |best, next| if rank(next) > rank(best) { next } else { best };
-        &entries.iter().fold(&entries[0], best).1
+        entries.iter().fold(&entries[0], best)
     }
 }
 
 impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, LwwRegister<T, A>> {
     /// Replaces all writes at this replica with a new write that has a higher timestamp. `now_ms`
-    /// is the wall clock in milliseconds since the Unix epoch.
+    /// is the wall clock in milliseconds since the Unix epoch. Pass a new clock to each write;
+    /// [`LwwRegister`] explains why.
     ///
     /// # Errors
     ///

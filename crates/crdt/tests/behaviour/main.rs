@@ -13,3 +13,4 @@ mod retired_actors;
 mod reuse;
 #[cfg(feature = "serde")]
 mod serde;
+mod wrong_clocks;

@@ -83,7 +83,8 @@
 //!    stores the dependencies of the writers of its current values. A counter, set or map stores
 //!    the dependencies of all its writers.
 //! 3. A write's hybrid timestamp exceeds every timestamp in the token and in the value that it
-//!    replaces, regardless of wall clocks.
+//!    replaces, regardless of wall clocks. So a timestamp from a wall clock that is ahead spreads
+//!    to the other keys that the session writes. Without a session, it stays with its key.
 //! 4. A dependency is dropped once every member has confirmed that it holds it durably, as in COPS
 //!    (Lloyd et al. 2011). Nodes query in the background, in batches of 16 writes, so a token in
 //!    a healthy cluster names a few dozen keys, however long its causal past is.
