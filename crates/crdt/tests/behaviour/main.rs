@@ -4,6 +4,7 @@ mod cases;
 mod contexts;
 mod costs;
 mod deltas;
+mod list;
 mod map;
 mod model;
 mod records;
