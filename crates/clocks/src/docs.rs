@@ -13,6 +13,14 @@ pub mod guide {}
 #[doc = include_str!("../docs/membership.md")]
 pub mod membership {}
 
+/// [`AtomicHlc`]: crate::AtomicHlc
+/// [`Hlc`]: crate::Hlc
+/// [`VersionVector`]: crate::VersionVector
+/// [`crates/crdt/docs/migration.md`]: # "A file of the repository"
+///
+#[doc = include_str!("../docs/migration.md")]
+pub mod migration {}
+
 #[doc = include_str!("../docs/restarts.md")]
 pub mod restarts {}
 

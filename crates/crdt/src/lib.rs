@@ -11,6 +11,9 @@
 //! [record]: crate::record!
 //! [Actor]: clocks::Actor
 //! [records]: crate::docs::records
+//! [reordering]: crate::docs::records#reordering-a-key-or-actor-type
+//! [removed-counters]: crate::docs::removed_counters
+//! [migration]: crate::docs::migration
 //! [guarantees]: crate::docs::guarantees
 //! [`benches/README.md`]: # "A file of the repository"
 //!
