@@ -14,7 +14,7 @@ use order::Overwrites;
 use records::Records;
 use views::Respects;
 
-/// Verifies a certificate that the history satisfies this model.
+/// Verifies a certificate that the history satisfies `model`.
 ///
 /// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as
 /// many clocks as there are writes with a later read. Views take O(n) each. The session guarantees
@@ -22,9 +22,12 @@ use views::Respects;
 /// few thousand operations.
 ///
 /// # Errors
-/// [`Error::WitnessKind`] for a certificate of another model. Otherwise the error names the first
-/// invalid operation: one that is unknown, repeated, omitted, ordered before an earlier one of its
-/// session or before the write that it read, or a read of the wrong version
+/// The errors are shared with the verifier of linearizability, whose certificate is called a
+/// *witness*. Their names therefore begin with `Witness`.
+///
+/// [`Error::WitnessKind`] means that the certificate is for another model. Any other error names the
+/// first invalid operation: one that is unknown, repeated, omitted, ordered before an earlier one of
+/// its session or before the write that it read, or a read of the wrong version
 /// ([`Error::WitnessIllegal`]).
 ///
 /// ```
@@ -50,11 +53,11 @@ use views::Respects;
 /// ```
 pub fn verify(
     history: &Transactions,
-    level: Consistency,
+    model: Consistency,
     certificate: &Certificate,
 ) -> Result<(), Error> {
     let records = Records::of(history)?;
-    match (level, certificate) {
+    match (model, certificate) {
         (Consistency::Causal, Certificate::Order(order)) => {
             order::replay(&records, order, Overwrites::ByCausality)
         }
@@ -73,7 +76,7 @@ pub fn verify(
             | Consistency::MonotonicWrites
             | Consistency::WritesFollowReads,
             Certificate::ReadByRead,
-        ) => guarantees::apply(&records, level),
-        _ => Err(Error::WitnessKind { level }),
+        ) => guarantees::apply(&records, model),
+        _ => Err(Error::WitnessKind { level: model }),
     }
 }
