@@ -1,7 +1,10 @@
 //! Histories: recording, reading and writing them.
 //!
 //! A [`History`](crate::History) is a list of [`Event`]s, which pair up into [`Operation`]s. Build
-//! one with a [`Recorder`], or read a file in chunks with a [`Reader`].
+//! one with a [`Recorder`], or read a file in chunks with a [`Reader`]. If you have finished
+//! operations with a call time and a return time, [build the `Operation`s yourself][finished].
+//!
+//! [finished]: crate::docs::checking#finished-operations
 
 #[doc(inline)]
 pub use consistency_history::{

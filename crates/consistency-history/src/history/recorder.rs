@@ -45,6 +45,11 @@ impl<T: fmt::Debug> core::error::Error for Refused<T> {
 /// calls to the recorder is the order of time. `time_ns` is only for display. Every call is O(log
 /// processes).
 ///
+/// **Do not pass it operations that have already finished**, each with a call time and a return
+/// time. It ignores that their timestamps overlap, so a correct history can appear as a violation.
+/// Build each [`Operation`] with [`Moment::at`] instead, as "Finished operations" in the guide
+/// `consistency::docs::checking` shows.
+///
 /// ```
 /// use consistency::history::{Completion, ProcessId, Recorder};
 /// use consistency::model::{KvInput, KvOutput};
