@@ -55,5 +55,7 @@ mod status;
 pub use replica::comparison::Verdict;
 pub use status::{Member, Status, Warning};
 
+mod status_metrics;
+
 #[doc(no_inline)]
 pub use runtime;

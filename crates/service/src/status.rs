@@ -1,8 +1,8 @@
 //! The status of a node, for health checks and operators.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
-use replica::{MetricsPage, Progress, Readiness};
+use replica::{Progress, Readiness};
 use serde::Serialize;
 
 use crate::{Origin, Verdict};
@@ -112,71 +112,4 @@ pub struct Warning {
     pub message: String,
     /// When it was raised, by this node's wall clock.
     pub since: SystemTime,
-}
-
-impl Status {
-    /// Renders the status in the text format of Prometheus. Serve it with the content type
-    /// `text/plain; version=0.0.4`. The [guide](crate::docs::monitoring#metrics) lists the metrics.
-    ///
-    /// ```
-    /// assert!(service::Status::default().to_prometheus().contains("\nconcord_ready 0\n"));
-    /// ```
-    #[must_use]
-    pub fn to_prometheus(&self) -> String {
-        let mut page = MetricsPage::default();
-        page.add_flag("concord_ready", "Whether this node can serve.", self.is_ready);
-        page.add_flag("concord_has_leader", "Whether a leader is known.", self.leader.is_some());
-        page.add_flag(
-            "concord_is_leader",
-            "Whether this node leads.",
-            self.leader == Some(self.id),
-        );
-        let help = "Whether the disk has no room for the log.";
-        page.add_flag("concord_disk_full", help, self.is_disk_full);
-        let help = "Whether a lost file of the log would prevent a restart.";
-        page.add_flag("concord_log_segment_missing", help, self.is_segment_missing);
-        let help = "Whether the writes of the identity file keep failing.";
-        page.add_flag("concord_identity_unwritable", help, self.is_identity_unwritable);
-
-        for (name, help, value) in [
-            ("concord_raft_term", "The term of this node.", self.term),
-            ("concord_commit_index", "The last entry known to be committed.", self.commit),
-            ("concord_applied_index", "The last entry that this node has applied.", self.applied),
-            ("concord_cluster_version", "The cluster version in force.", self.version.into()),
-            ("concord_entry_version", "The entry version in force.", self.entry_version.into()),
-            ("concord_idempotency_keys", "Idempotency keys that are remembered.", self.keys),
-            ("concord_key_table_bytes", "The size of the idempotency key table.", self.key_bytes),
-            (
-                "concord_key_table_limit_bytes",
-                "The size limit of the key table.",
-                self.key_bytes_max,
-            ),
-        ] {
-            page.add(name, "gauge", help, value as f64);
-        }
-        let help = "Snapshots written since the start of this node.";
-        page.add("concord_snapshots_taken_total", "counter", help, self.snapshots_taken as f64);
-        let help = "Snapshots loaded since the start of this node.";
-        page.add("concord_snapshots_loaded_total", "counter", help, self.snapshots_loaded as f64);
-        let help = "Whether the state of this node differs from that of a majority.";
-        page.add_flag("concord_diverged", help, self.verdict == Verdict::Diverged);
-        let differing = self.members.iter().filter(|member| member.verdict.is_difference());
-        let help = "Members whose state differs from that of another.";
-        page.add("concord_members_differing", "gauge", help, differing.count() as f64);
-        page.add_progress(&self.progress);
-
-        let flag = |is_set: bool| f64::from(u8::from(is_set));
-        let votes = self.members.iter().map(|member| (member.id, flag(member.is_voter)));
-        page.add_all(("concord_member_votes", "node"), "gauge", "Whether a member votes.", votes);
-        let peers = self.members.iter().filter(|member| member.id != self.id);
-        let links = peers.map(|peer| (peer.id, flag(peer.link_error.is_none())));
-        let help = "Whether the link to a member is up.";
-        page.add_all(("concord_link_up", "node"), "gauge", help, links);
-
-        let unix_time = |time: SystemTime| time.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let raised = self.warnings.iter().map(|it| (it.kind, unix_time(it.since).as_secs() as f64));
-        let help = "When a warning was raised, in Unix time; absent once it has cleared.";
-        page.add_all(("concord_warning_timestamp_seconds", "kind"), "gauge", help, raised);
-        page.into_text()
-    }
 }
