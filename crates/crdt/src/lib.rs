@@ -1,3 +1,6 @@
+//! <!-- Conflict-free replicated data types. The README is the front page of this crate.
+//! The definitions below point its links at rustdoc's pages instead of at files. -->
+//!
 //! [OrMap]: crate::OrMap
 //! [DeltaSet]: crate::DeltaSet
 //! [OrSet]: crate::OrSet

@@ -21,7 +21,8 @@ impl VectorClock {
     /// widely. The decoder of each encoding rejects the other, and
     /// [`merge_bytes`](Self::merge_bytes) accepts both.
     ///
-    /// O(slots). Allocates only if `out` lacks the capacity.
+    /// O(slots). Allocates only if `out` lacks the capacity. A clock of up to 8 slots is encoded
+    /// fastest if `out` has 36 spare bytes, as does a cleared buffer that this method has allocated.
     ///
     /// ```
     /// let mut bytes = Vec::new();

@@ -127,6 +127,16 @@ fn packed_clock_fits_exact_buffer_without_growth() {
     }
 }
 
+/// `encode_packed` documents the capacity that its fastest code needs.
+#[test]
+fn first_small_message_leaves_room_for_larger_counters() {
+    for slots in 1..=8 {
+        let mut buffer = Vec::new();
+        VectorClock::new(slots).unwrap().encode_packed(&mut buffer);
+        assert!(buffer.capacity() >= 36, "{slots} slots: {}", buffer.capacity());
+    }
+}
+
 #[test]
 fn dense_matches_decoding() {
     if let Ok(name) = env::var(KERNEL_VARIABLE) {

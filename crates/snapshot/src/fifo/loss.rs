@@ -141,7 +141,7 @@ impl Probes {
 
     /// Interprets the last reply, given that `oldest` is overdue.
     pub(super) fn verdict(&mut self, oldest: Transmissions, now: Time, repeat_ns: u64) -> Verdict {
-        // A probe that was sent after the message has left the network.
+        // A later probe has been answered, so the message is no longer in the network.
         let is_overtaken = self.answered > oldest.probes_before_last;
 
         // The wait has no upper limit, so it outgrows any queue.
