@@ -119,7 +119,7 @@ impl EventualStore {
             }
             Kind::Reply if probe.number >= TIMED => {
                 let sent_at = Time::from_nanos(probe.number - TIMED);
-                self.partner.measure(sent_at, cx.now(), self.config.exchange_interval_ns);
+                self.partner.record_probe(sent_at, cx.now(), self.config.exchange_interval_ns);
             }
             Kind::Reply => self.in_flight.on_probe_reply(from, probe.number, cx.now()),
         }

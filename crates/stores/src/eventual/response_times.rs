@@ -6,7 +6,8 @@
 //!
 //! Equal replicas send no responses, so a link that is still slow would look like one that has
 //! recovered. Therefore a replica times probes while its estimate is *unconfirmed*: no round trip
-//! of the current period has reached it.
+//! of the current period has reached it. A probe counts for at most the current estimate.
+//! Otherwise a stall that delays no repair would raise the timeout, and cause further probes.
 //!
 //! The window does not scale with the exchange interval, because it describes the network.
 
