@@ -3,6 +3,7 @@
 //! | problem | detection |
 //! |---|---|
 //! | unreachable, disk full, an unwritable `identity`, or a lost segment | the node's own `INFO` |
+//! | no leader | no node reports that role; if a majority responds, not within [`LAG_MAX`] either |
 //! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
@@ -141,9 +142,10 @@ pub(super) fn run(
 
 /// Finds the problems of all nodes. Returns whether there is a leader.
 fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
-    let leader = rows.iter().filter_map(|row| row.response.as_ref().ok());
-    let leader = leader.filter(|response| field_equals(&response.info, "raft_role", "leader"));
-    let leader = leader.max_by_key(|response| number(&response.info, "raft_current_term"));
+    let fetch = |entry: &Entry| NodeInfo::fetch(entry, router);
+    await_election(rows, fetch);
+
+    let leader = leader(rows);
     let has_leader = leader.is_some();
     let applied = leader.and_then(|response| number(&response.info, "raft_applied_index"));
     let reference = reference_clock(rows, leader.and_then(|response| response.clock));
@@ -154,12 +156,12 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
     for &node in members.iter().chain(&learners) {
         if rows.iter().all(|row| row.entry.node != node) {
             let entry = Entry::without_address(node);
-            let response = NodeInfo::fetch(&entry, router);
+            let response = fetch(&entry);
             rows.push(Row::new(entry, response));
         }
     }
 
-    settle(rows, applied.unwrap_or_default(), router);
+    settle(rows, applied.unwrap_or_default(), fetch);
     for row in rows {
         let response = match &row.response {
             Ok(response) => response,
@@ -217,12 +219,35 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
     has_leader
 }
 
+/// The response of the leader with the highest term.
+fn leader(rows: &[Row]) -> Option<&NodeInfo> {
+    let responses = rows.iter().filter_map(|row| row.response.as_ref().ok());
+    let leaders = responses.filter(|response| field_equals(&response.info, "raft_role", "leader"));
+    leaders.max_by_key(|response| number(&response.info, "raft_current_term"))
+}
+
+/// Gives a majority that responds [`LAG_MAX`] to elect a leader, as after a start or during a
+/// leadership transfer. Otherwise the report would blame a missing majority.
+fn await_election(rows: &mut [Row], fetch: impl Fn(&Entry) -> io::Result<NodeInfo>) {
+    let has_majority = 2 * rows.iter().filter(|row| row.response.is_ok()).count() > rows.len();
+    let begin = Instant::now();
+    while has_majority && leader(rows).is_none() && begin.elapsed() < LAG_MAX {
+        std::thread::sleep(PAUSE);
+        for row in rows.iter_mut().filter(|row| row.response.is_ok()) {
+            if let Ok(again) = fetch(&row.entry) {
+                row.response = Ok(again);
+            }
+        }
+    }
+}
+
 /// Determines the lag and the health of each node that responds. A node gets [`LAG_MAX`] to catch
 /// up with the leader's applied index, and to become ready and connected to its peers, for example
-/// after a leadership transfer.
-fn settle(rows: &mut [Row], applied: u64, router: &Router<'_>) {
+/// after a leadership transfer. A node that has just joined gets as long to announce its address.
+fn settle(rows: &mut [Row], applied: u64, fetch: impl Fn(&Entry) -> io::Result<NodeInfo>) {
     let members: Vec<NodeId> = rows.iter().map(|row| NodeId(row.entry.node)).collect();
-    let is_pending = |row: &Row| row.behind > 0 || !row.health.is_empty();
+    let is_unannounced = |row: &Row| row.response.is_err() && !row.entry.has_address();
+    let is_pending = |row: &Row| row.behind > 0 || !row.health.is_empty() || is_unannounced(row);
     let begin = Instant::now();
     loop {
         let problems = health::problems(&members, |node| {
@@ -243,7 +268,7 @@ fn settle(rows: &mut [Row], applied: u64, router: &Router<'_>) {
 
         std::thread::sleep(PAUSE);
         for row in rows.iter_mut().filter(|row| is_pending(row)) {
-            if let Ok(again) = NodeInfo::fetch(&row.entry, router) {
+            if let Ok(again) = fetch(&row.entry) {
                 row.response = Ok(again);
             }
         }
@@ -445,6 +470,32 @@ mod tests {
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         let unlisted = "does not answer: its address is unknown";
         assert_eq!(problems, ["", "not ready: no leader", "no link to node 4", "", unlisted]);
+    }
+
+    #[test]
+    fn election_is_awaited_only_with_majority() {
+        let row = |node, role| row(node, role, "10", 0.0, ("disk_full", "0"));
+        let absent = |node| Row { response: Err(io::Error::other("refused")), ..row(node, "") };
+
+        let mut rows = [row(1, "candidate"), row(2, "follower"), absent(3)];
+        await_election(&mut rows, |entry| match entry.node {
+            1 => row(1, "leader").response,
+            node => row(node, "follower").response,
+        });
+        assert!(leader(&rows).is_some());
+
+        let mut rows = [row(1, "candidate"), absent(2), absent(3)];
+        await_election(&mut rows, |_| panic!("a minority elects no leader"));
+    }
+
+    #[test]
+    fn new_member_gets_time_to_announce_address() {
+        let row = |node, role| row(node, role, "10", 0.0, ("disk_full", "0"));
+        let unannounced = Row::new(Entry::without_address(2), Err(io::Error::other("no link")));
+
+        let mut rows = [row(1, "leader"), unannounced];
+        settle(&mut rows, 10, |entry| row(entry.node, "follower").response);
+        assert!(rows[1].response.is_ok());
     }
 
     #[test]
