@@ -25,6 +25,8 @@ mod lost;
 #[cfg(unix)]
 mod lost_files;
 mod operators;
+#[cfg(unix)]
+mod ordinary_day;
 mod recovery;
 #[cfg(unix)]
 mod renewal;
