@@ -1,7 +1,9 @@
-//! The simulation campaigns of the example `campaign`, which also reproduces a seed.
+//! The simulation campaigns of the example `campaign`, which also reproduces a seed, and an
+//! [`ordinary_day`] of real nodes.
 
 #[path = "../../examples/campaign/campaigns.rs"]
 mod campaigns;
+mod ordinary_day;
 
 use campaigns::{Options, State};
 use service::Report;
