@@ -9,12 +9,14 @@
 //! | `plan` | the campaigns of the matrix, and those of a soak test |
 //! | `injected_bugs` | the comparison of `--weaken` in debug and release builds |
 //! | `fuzz` | the check that the fuzz targets compile |
+//! | `ordinary_day` | the ignored test of real servers |
 //! | `raft_rs` | the example that simulates another library |
 //! | `summary` | the final table and the failures |
 
 mod fuzz;
 mod injected_bugs;
 mod job;
+mod ordinary_day;
 mod plan;
 mod raft_rs;
 mod subject;
@@ -188,6 +190,7 @@ fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
     run_tests("the raft-rs example", || raft_rs::check(workspace), summary);
     run_tests("the slow links", || slow_links(workspace), summary);
     run_tests("the tests marked `ignore`", || ignored_tests(workspace), summary);
+    run_tests("an ordinary day of real servers", || ordinary_day::run(workspace), summary);
 }
 
 fn run_tests(name: &str, run: impl FnOnce() -> TaskResult, summary: &mut Summary) {
