@@ -47,20 +47,51 @@ pub(super) fn founded(node: u32) {
     event!(info, "new cluster founded", node = node);
 }
 
-/// Why the link to each peer is down.
-type Links = BTreeMap<u32, Option<String>>;
+/// The state of the link to each peer, as of the last sample.
+#[derive(Default)]
+pub(super) struct Links(BTreeMap<u32, Link>);
 
-pub(super) fn links(node: u32, old: &Links, new: &Links) {
-    for (&peer, error) in new {
-        match (old.get(&peer).map(Option::is_some), error) {
-            (Some(true) | None, None) => event!(info, "link up", node = node, peer = peer),
-            (Some(false), Some(error)) => {
-                event!(warn, "link down", node = node, peer = peer, error = error.as_str());
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Link {
+    NotUpYet,
+    Up,
+    /// Down in one sample only, which is not reported. Healthy peers close their links to a removed
+    /// node, which learns of its removal only when it dials again.
+    Interrupted,
+    Down,
+}
+
+impl Links {
+    /// Reports the changes in a sample, which says why the link to each peer is down.
+    pub(super) fn report(&mut self, node: u32, errors: &BTreeMap<u32, Option<String>>) {
+        self.0.retain(|peer, _| errors.contains_key(peer));
+        for (&peer, error) in errors {
+            let old = self.0.get(&peer).copied();
+            let new = Link::after(old, error.is_none());
+            self.0.insert(peer, new);
+
+            let error = error.as_deref().unwrap_or_default();
+            match new {
+                _ if old == Some(new) => {}
+                Link::NotUpYet => {
+                    event!(info, "link not up yet", node = node, peer = peer, error = error);
+                }
+                Link::Up if old == Some(Link::Interrupted) => {}
+                Link::Up => event!(info, "link up", node = node, peer = peer),
+                Link::Interrupted => {}
+                Link::Down => event!(warn, "link down", node = node, peer = peer, error = error),
             }
-            (None, Some(error)) => {
-                event!(info, "link not up yet", node = node, peer = peer, error = error.as_str());
-            }
-            _ => {}
+        }
+    }
+}
+
+impl Link {
+    const fn after(old: Option<Self>, is_up: bool) -> Self {
+        match old {
+            _ if is_up => Self::Up,
+            None | Some(Self::NotUpYet) => Self::NotUpYet,
+            Some(Self::Up) => Self::Interrupted,
+            Some(Self::Interrupted | Self::Down) => Self::Down,
         }
     }
 }
@@ -78,5 +109,24 @@ pub(super) fn stopped(node: u32, result: &Result<(), Failure>) {
     match result {
         Ok(()) => event!(info, "node stopped", node = node),
         Err(failure) => event!(error, "node failed", node = node, error = failure.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn link_is_down_only_after_two_samples() {
+        let mut links = Links::default();
+        let mut sample = |error: Option<&str>| {
+            links.report(1, &[(2, error.map(str::to_owned))].into());
+            links.0[&2]
+        };
+        let closed = Some("it closed the connection");
+
+        assert_eq!([closed, closed].map(&mut sample), [Link::NotUpYet; 2]);
+        assert_eq!([None, closed, None].map(&mut sample), [Link::Up, Link::Interrupted, Link::Up]);
+        assert_eq!([closed; 3].map(&mut sample), [Link::Interrupted, Link::Down, Link::Down]);
     }
 }
