@@ -33,8 +33,9 @@ pub(super) enum Failure {
 /// The replies to a command that has timed out under a leader that is still there. They count as
 /// [`Failure::Overloaded`] and [`Failure::Unknown`].
 pub(super) const TIMED_OUT: &str = "TRYAGAIN The command timed out, and it was not executed";
-pub(super) const TIMED_OUT_UNKNOWN: &str =
-    "UNKNOWN The command timed out: it may have been executed, or may be yet";
+/// A node that exits ends its open requests with the same event as a timeout does.
+pub(super) const TIMED_OUT_UNKNOWN: &str = "UNKNOWN The command timed out, or this node is stopping: \
+    it may have been executed, or may be yet";
 
 impl Failure {
     pub(super) const ALL: [Self; 7] = [
