@@ -5,7 +5,7 @@
 //! | event | effect |
 //! |---|---|
 //! | the state changes | a pass begins, or follows the current one |
-//! | [`SUBMITTED_MAX`] waiters have a command in flight | the pass pauses until one of them ends |
+//! | [`SUBMITTED_MAX`] waiters have a command in flight | the pass pauses until one of them ends, or the state changes again |
 //! | a waiter's command succeeds | the pass starts over, so that the oldest waiter is next |
 //!
 //! # Invariant
@@ -19,8 +19,8 @@
 
 use alloc::collections::BTreeSet;
 
-/// The number of waiters that may have a command in flight. It is small because they often compete
-/// for the same resource.
+/// The number of waiters that may have a command in flight for one change of the state. It is small
+/// because they often compete for the same resource. Reads take nothing, and are not limited.
 const SUBMITTED_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -30,7 +30,8 @@ pub(super) struct Blocked {
     /// Whether the state has changed since the last pass began.
     has_state_changed: bool,
     pass: Option<Remaining>,
-    /// The number of waiters in the stages `Read`, `Write` and `Settle`.
+    /// The commands that waiters have proposed since the state last changed, less those that have
+    /// ended since. It never exceeds the number in flight, so a paused pass continues.
     submitted: usize,
 }
 
@@ -52,6 +53,7 @@ impl Blocked {
 
     pub(super) const fn note_state_change(&mut self) {
         self.has_state_changed = true;
+        self.submitted = 0;
     }
 
     pub(super) const fn note_submitted(&mut self) {
@@ -59,7 +61,7 @@ impl Blocked {
     }
 
     pub(super) const fn note_settled(&mut self) {
-        self.submitted -= 1;
+        self.submitted = self.submitted.saturating_sub(1);
     }
 
     /// Records that the command of a waiter has succeeded.
