@@ -1,7 +1,7 @@
 //! Slow, hanging and panicking commands on `runtime`, with a state machine that has no special
 //! support for long steps.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -25,6 +25,7 @@ struct Sleeper {
     is_released: Arc<AtomicBool>,
     /// The index of the last command that was begun.
     begun: Arc<Mutex<u64>>,
+    plans: Arc<AtomicUsize>,
 }
 
 impl Sleeper {
@@ -43,6 +44,7 @@ impl Machine for Sleeper {
     type Reply = ();
 
     fn plan(&self, &op: &u64, _: Time, _: &Raft<u64>) -> Plan<Self> {
+        self.plans.fetch_add(1, Ordering::Relaxed);
         if op >= READ { Plan::Read } else { Plan::Write(op) }
     }
     fn apply(&mut self, index: Index, &command: &u64) -> Option<()> {
@@ -107,6 +109,29 @@ fn slow_command_causes_no_election_or_timeout() {
     assert!(next_is_done(follower));
     assert!(next_is_done(leader));
     assert_eq!(nodes.each_ref().map(term), [before; 3]);
+}
+
+#[test]
+fn one_slow_command_does_not_limit_the_others() {
+    let (harness, machine) = (Harness::new(), Sleeper::default());
+    let config = config(1, &[1], &machine).request_timeout(Duration::from_secs(20));
+    let [node] = harness.start([config], &[]);
+    node.done(&0);
+
+    let run_batch = |ops: &[u64]| {
+        // Block the event loop, so that the requests are batched.
+        let (release, held) = std::sync::mpsc::channel::<()>();
+        let _ = node.runtime.inspect_within(Duration::ZERO, move |_| held.recv());
+        submit(&node, ops);
+        drop(release);
+        assert!(ops.iter().all(|_| next_is_done(&node)));
+    };
+    run_batch(&[SLOW, 0]);
+
+    // A request that has waited for room is planned twice.
+    machine.plans.store(0, Ordering::Relaxed);
+    run_batch(&[0; 50]);
+    assert_eq!(machine.plans.load(Ordering::Relaxed), 50);
 }
 
 /// Whether the earlier requests complete while the last one, which is in the same batch or read
