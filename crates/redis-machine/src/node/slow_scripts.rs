@@ -1,5 +1,6 @@
 //! The scripts that have recently kept the processor busy. Only those wait under overload, so a short
-//! script, such as the renewal of a lock, is served like a plain command.
+//! script, such as the renewal of a lock, is served like a plain command. So is one that does little of
+//! the work: it would otherwise get only one call in for each call of a much slower script.
 //!
 //! This state is local. It decides when a leader proposes a command, and never its result.
 
@@ -13,9 +14,27 @@ const CHEAP_STEPS_MAX: u64 = 5_000;
 /// How long a script counts as slow after such an entry. Its work may depend on its arguments.
 const MEMORY_MS: u64 = 60_000;
 
-/// The log time until which each [`kind`] counts as slow.
+/// A script is not slow while another has taken more than this multiple of its steps.
+const SHARE_DIVISOR: u64 = 8;
+
+/// All totals are halved when one exceeds this, so that they show the last few seconds of work.
+const TOTAL_STEPS_MAX: u64 = 200_000_000;
+
 #[derive(Clone, Debug, Default)]
-pub(super) struct SlowScripts(BTreeMap<u8, u64>);
+pub(super) struct SlowScripts {
+    by_kind: BTreeMap<u8, Usage>,
+    /// The greatest total among them.
+    steps_max: u64,
+}
+
+/// The slow entries of one [`kind`].
+#[derive(Clone, Copy, Debug, Default)]
+struct Usage {
+    /// The log time at which they are forgotten.
+    until_ms: u64,
+    /// The total of their steps.
+    steps: u64,
+}
 
 impl SlowScripts {
     /// Records that an entry has taken `steps`.
@@ -24,17 +43,31 @@ impl SlowScripts {
         if steps > CHEAP_STEPS_MAX
             && let Some(kind) = kind(&command.calls)
         {
-            self.0.insert(kind, command.time_ms.saturating_add(MEMORY_MS));
+            self.add(kind, command.time_ms, steps);
         }
     }
 
     #[inline]
     pub(super) fn contains(&self, command: &Command) -> bool {
-        if self.0.is_empty() {
+        if self.by_kind.is_empty() {
             return false;
         }
-        let until_ms = kind(&command.calls).and_then(|kind| self.0.get(&kind));
-        until_ms.is_some_and(|&until_ms| command.time_ms < until_ms)
+        let usage = kind(&command.calls).and_then(|kind| self.by_kind.get(&kind));
+        usage.is_some_and(|usage| {
+            command.time_ms < usage.until_ms && usage.steps >= self.steps_max / SHARE_DIVISOR
+        })
+    }
+
+    fn add(&mut self, kind: u8, time_ms: u64, steps: u64) {
+        self.by_kind.retain(|_, usage| time_ms < usage.until_ms);
+        let usage = self.by_kind.entry(kind).or_default();
+        usage.until_ms = time_ms.saturating_add(MEMORY_MS);
+        usage.steps = usage.steps.saturating_add(steps);
+
+        if usage.steps > TOTAL_STEPS_MAX {
+            self.by_kind.values_mut().for_each(|usage| usage.steps /= 2);
+        }
+        self.steps_max = self.by_kind.values().fold(0, |max, usage| max.max(usage.steps));
     }
 }
 
@@ -89,5 +122,21 @@ mod tests {
         assert!(!service.is_cheap(&eval(59_999, LOOP, "1")));
         assert!(service.is_cheap(&eval(60_000, LOOP, "1")));
         assert!(service.is_cheap(&eval(2, RENEWAL, "a")));
+    }
+
+    #[test]
+    fn script_is_slow_only_with_a_share_of_the_work() {
+        let mut scripts = SlowScripts::default();
+        let heavy = eval(0, LOOP, "a");
+        let light = eval(0, RENEWAL, "a");
+        for _ in 0..1_000 {
+            scripts.record(&heavy, 20_000_000);
+            scripts.record(&light, 10_000);
+        }
+        assert!(scripts.contains(&heavy) && !scripts.contains(&light));
+
+        // A flood of the light script is limited within a second, however long the other has run.
+        (0..2_500).for_each(|_| scripts.record(&light, 10_000));
+        assert!(scripts.contains(&light));
     }
 }
