@@ -112,7 +112,7 @@ impl Service for Store {
     }
 }
 
-/// What the operator shares with the client.
+/// The state that the operator shares with the client.
 #[derive(Default)]
 struct Cluster {
     running: BTreeMap<u32, Node<Store>>,
