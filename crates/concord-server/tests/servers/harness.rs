@@ -16,7 +16,9 @@ mod site;
 
 use std::path::PathBuf;
 
-pub(crate) use certificates::{TLS_OPTIONS, write_certificates, write_certificates_until};
+#[cfg(unix)]
+pub(crate) use certificates::write_certificates_until;
+pub(crate) use certificates::{TLS_OPTIONS, write_certificates};
 pub(crate) use client::{call, request, send, wait_for_reply};
 pub(crate) use clients::{Clients, Stop};
 pub(crate) use command::{Outcome, RunOutput, ctl, ctl_until, run, run_server};
