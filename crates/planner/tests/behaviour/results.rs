@@ -135,3 +135,18 @@ fn more_durable_candidate_is_not_dominated() {
     assert_eq!(outcomes[1].dominated_by, [""; 0]);
     assert_eq!(outcomes[2].dominated_by, ["one"]);
 }
+
+#[test]
+fn candidate_that_is_fresh_only_within_zones_does_not_dominate_fresh_one() {
+    // Both keep one copy of a write, so intersecting quorums are the only advantage of `global`.
+    let text = "[nodes]\na = { zone = 'x' }\nb = { zone = 'y' }\n\
+        [[candidate]]\nname = 'local'\nprotocol = 'partial'\nreads = 'a + b'\nwrites = 'a + b'\n\
+        [[candidate]]\nname = 'global'\nprotocol = 'partial'\nreads = 'a * b'\nwrites = 'a + b'\n";
+    let outcomes = Plan::read("plan.toml", text).expect("a plan").outcomes().expect("no limits");
+    let (local, global) = (&outcomes[0], &outcomes[1]);
+
+    assert!(local.facts.fresh_reads.starts_with("within a zone"), "{local:?}");
+    assert!(global.facts.fresh_reads.starts_with("yes"), "{global:?}");
+    assert!(local.failure.read_resilience > global.failure.read_resilience);
+    assert_eq!(global.dominated_by, [""; 0]);
+}
