@@ -150,3 +150,17 @@ fn candidate_that_is_fresh_only_within_zones_does_not_dominate_fresh_one() {
     assert!(local.failure.read_resilience > global.failure.read_resilience);
     assert_eq!(global.dominated_by, [""; 0]);
 }
+
+#[test]
+fn in_sync_replicas_do_not_dominate_lease() {
+    // The reads of both are fresh under a condition, but only those of the lease are linearizable.
+    let text = "[nodes]\na = { latency_ms = 1 }\nb = { latency_ms = 1 }\nc = { latency_ms = 1 }\n\
+        [[candidate]]\nname = 'in sync'\nmin_insync_replicas = 2\n\
+        [[candidate]]\nname = 'lease'\nprotocol = 'lease'\n";
+    let outcomes = Plan::read("plan.toml", text).expect("a plan").outcomes().expect("no limits");
+
+    for outcome in &outcomes {
+        assert!(outcome.facts.fresh_reads.starts_with("yes, unless"), "{outcome:?}");
+    }
+    assert_eq!(outcomes[1].dominated_by, [""; 0]);
+}
