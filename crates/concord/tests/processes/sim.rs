@@ -326,6 +326,16 @@ fn lease_bound_allows_for_restart_before_removal() {
     assert_eq!(output.code, 0, "{output:?}");
 }
 
+/// The environment enables the codec, and cluster version 4 cannot split a value that exceeds its
+/// frame limit.
+#[test]
+fn log_bound_allows_for_frame_limit_of_environment() {
+    let line = "sim --protocol redis --nodes 7 --clients 3 --ops 500 \
+                --faults partition,one-way,partial --seed 179912440137275";
+    let output = concord(&temp_dir("environment-frame-limit"), &Vec::from_iter(line.split(' ')));
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
 fn assert_raft_passes(name: &str, options: &str) {
     let arguments = ["sim", "--protocol", "raft"].into_iter().chain(options.split(' '));
     let output = concord(&temp_dir(name), &arguments.collect::<Vec<_>>());

@@ -90,6 +90,10 @@ impl System for Redis {
         Features::draw(choices)
     }
 
+    fn note_codec(features: &mut Features) {
+        features.codec = true;
+    }
+
     fn config(
         features: &Features,
         id: NodeId,

@@ -93,7 +93,7 @@ pub(crate) struct Features {
     pub(super) long_pauses: bool,
     /// Each step applies at most one entry.
     pub(super) always_yields: bool,
-    /// Messages and records pass through the runtime's codec, whatever environment the seed draws.
+    /// Messages and records pass through the runtime's codec. The environment can also enable it.
     pub(super) codec: bool,
     /// Nodes compare their digests on request, and at this interval unless it is zero.
     pub(super) comparison_ms: Option<u64>,
