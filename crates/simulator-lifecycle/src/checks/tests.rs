@@ -15,7 +15,7 @@ use super::*;
 use crate::cluster::Cluster;
 use crate::environment::{Machine, Request};
 use crate::node::{Node, Program, Record};
-use crate::volume::Volume;
+use crate::volume::{Loss, Volume};
 use crate::{Backup, Launch, Plan};
 
 const LEADER: NodeId = NodeId(0);
@@ -193,6 +193,31 @@ fn stored_addresses_are_corrected_only_after_a_move() {
     assert!(env.correct_joined_members(JOINER));
     assert_eq!(env.machine(JOINER).joined_members, stored("leader:1"));
     assert!(!env.correct_joined_members(JOINER));
+}
+
+#[test]
+fn address_of_old_copy_is_corrected_only_if_it_knows_no_member() {
+    let mut env = reused_address();
+    let stored = |address: &str| Some(vec![(NodeId(2), address.to_owned())]);
+    let members = |ids: [u32; 2]| Members::majority(ids.map(NodeId)).ok();
+    env.machine_mut(LEADER).id = Some(NodeId(1));
+    env.machine_mut(LEADER).joined_members = stored("reused:1");
+    env.machine_mut(JOINER).id = Some(NodeId(2));
+    env.clusters[0].record_address(NodeId(1), "leader:1");
+    env.clusters[0].record_address(NodeId(2), "reused:1");
+    env.clusters[0].record_address(NodeId(2), "new:1");
+
+    env.machine_mut(JOINER).volume.members = members([2, 3]);
+    assert!(!env.correct_joined_members(LEADER), "a guess reaches an intact node");
+
+    let loss = Loss { has_lost_records: true, witnesses: Vec::new() };
+    env.machine_mut(JOINER).volume.loss = Some(loss);
+    env.machine_mut(JOINER).volume.members = members([1, 2]);
+    assert!(!env.correct_joined_members(LEADER), "the old copy can dial the leader");
+
+    env.machine_mut(JOINER).volume.members = members([2, 3]);
+    assert!(env.correct_joined_members(LEADER));
+    assert_eq!(env.machine(LEADER).joined_members, stored("new:1"));
 }
 
 #[test]

@@ -159,8 +159,8 @@ impl OperatorContext<'_, '_> {
         }
     }
 
-    /// Edits `node.toml` of each stranded server, and restarts it. A server that has joined reads
-    /// that file instead of the member list.
+    /// Edits `node.toml` of each server that is stranded or has a stranded peer, and restarts it. A
+    /// server that has joined reads that file instead of the member list.
     pub(super) fn correct_joined_servers(&mut self, cluster: usize) {
         if !self.has_waited(STRANDED_FOR) {
             return;
@@ -211,20 +211,22 @@ impl OperatorContext<'_, '_> {
 }
 
 impl Environment {
-    /// Updates the addresses that a server stored when it joined, if it has moved since and is not
-    /// ready. Returns whether it lacked the address of a peer that has also moved.
+    /// Updates the addresses that a server stored when it joined: those of all moved peers if it has
+    /// moved too and is not ready, and otherwise those of stranded old copies. Returns whether any
+    /// has changed.
     pub(crate) fn correct_joined_members(&mut self, host: NodeId) -> bool {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let has_moved = |node| self.clusters[cluster].fixed_addresses.get(&node) == Some(&None);
         let is_stranded = machine.node().is_some_and(has_moved) && !machine.is_ready();
-        let Some(mut stored) = machine.joined_members.clone().filter(|_| is_stranded) else {
+        let Some(mut stored) = machine.joined_members.clone() else {
             return false;
         };
 
         let mut has_changed = false;
         for peer in self.hosts_of(cluster).into_iter().filter(|&it| it != host) {
+            let is_needed = is_stranded || self.is_stranded_old_copy(peer);
             let peer = self.machine(peer);
-            let Some(node) = peer.node().filter(|&it| has_moved(it)) else {
+            let Some(node) = peer.node().filter(|&it| is_needed && has_moved(it)) else {
                 continue;
             };
             let entry = (node, peer.address.clone());
@@ -236,5 +238,19 @@ impl Environment {
         }
         self.machine_mut(host).joined_members = Some(stored);
         has_changed
+    }
+
+    /// Whether a host runs from an old copy whose members have all moved or are gone. It cannot dial
+    /// its cluster, and a peer that only guesses its address does not make it exit.
+    fn is_stranded_old_copy(&self, host: NodeId) -> bool {
+        let (cluster, machine) = (self.cluster_of(host), self.machine(host));
+        let is_reachable = |node| {
+            self.clusters[cluster].fixed_address(node).is_some()
+                && self.host_of(cluster, node).is_some()
+        };
+        let is_cut_off = |members: &Members| !members.ids().into_iter().any(is_reachable);
+        !machine.volume.is_intact()
+            && machine.exit.is_none()
+            && machine.volume.members.as_ref().is_some_and(is_cut_off)
     }
 }
