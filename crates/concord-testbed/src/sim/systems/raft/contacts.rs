@@ -57,9 +57,10 @@ impl Contacts {
         message: &Message<Command>,
         cluster: &Cluster<'_, KvNode>,
     ) {
-        let Some(raft) = cluster.process(to).map(KvNode::raft) else {
+        let Some(node) = cluster.process(to) else {
             return;
         };
+        let raft = node.raft();
         let (term, now, is_idle) = (message.term(), cluster.now(), cluster.is_idle(to));
         if is_idle {
             self.queued.retain(|(follower, _)| *follower != to);
@@ -81,7 +82,8 @@ impl Contacts {
 
                 // A node without any record has acknowledged nothing.
                 let follows = term == raft.term() && raft.leader() == Some(from);
-                if is_idle && follows && !cluster.durable(to).is_empty() {
+                let is_accepted = is_idle && follows && !may_drop(node, message);
+                if is_accepted && !cluster.durable(to).is_empty() {
                     self.promises.insert(to, now);
                 }
             }
@@ -134,6 +136,23 @@ impl Contacts {
         };
         halves(members).all(|voters| voters.is_write_quorum(has_contact))
     }
+}
+
+/// Whether the backpressure of `replica` may drop a leader's message before Raft sees it. The node
+/// then does not acknowledge the message, so no lease can rely on it.
+fn may_drop(node: &KvNode, message: &Message<Command>) -> bool {
+    let KvNode::InMemory(kv, _) = node else {
+        return false;
+    };
+
+    let last = kv.raft().log().last().index;
+    let is_droppable = match message {
+        Message::Append { previous, entries, .. } => !entries.is_empty() && previous.index > last,
+        Message::AppendMembers { previous, .. } => previous.index > last,
+        Message::InstallSnapshot { commands, is_last, .. } => *is_last || !commands.is_empty(),
+        _ => false,
+    };
+    is_droppable && kv.machine().applied() < kv.raft().commit_index()
 }
 
 /// The start of the longest lease that is still valid at `time`.
