@@ -336,6 +336,22 @@ fn log_bound_allows_for_frame_limit_of_environment() {
     assert_eq!(output.code, 0, "{output:?}");
 }
 
+/// A follower that is still loading a snapshot drops a late chunk, and votes soon afterwards.
+#[test]
+fn lease_promise_ignores_dropped_chunk() {
+    let options = "--nodes 5 --clients 20 --ops 200 --faults all --seed 179913706470349";
+    assert_raft_passes("dropped-chunk", options);
+}
+
+/// A node moves, and is rolled back to a time before any of its current peers joined.
+#[test]
+fn stranded_old_copy_is_replaced() {
+    let line = "sim --protocol redis --nodes 5 --clients 8 --ops 50 --faults all \
+                --seed 179913706547550";
+    let output = concord(&temp_dir("stranded-old-copy"), &Vec::from_iter(line.split(' ')));
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
 fn assert_raft_passes(name: &str, options: &str) {
     let arguments = ["sim", "--protocol", "raft"].into_iter().chain(options.split(' '));
     let output = concord(&temp_dir(name), &arguments.collect::<Vec<_>>());
