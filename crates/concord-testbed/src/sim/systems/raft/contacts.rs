@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use concord_harness::raft_checks::halves;
 use kv::Command;
-use raft_core::{Members, Message, Raft, Term};
+use raft_core::{Members, Message, Position, Raft, Term};
 use simulator::{Cluster, Violation};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
@@ -138,21 +138,29 @@ impl Contacts {
     }
 }
 
-/// Whether the backpressure of `replica` may drop a leader's message before Raft sees it. The node
-/// then does not acknowledge the message, so no lease can rely on it.
+/// Whether the backpressure of `replica` may drop a leader's message before Raft sees it. A dropped
+/// message is not acknowledged, so no lease relies on it.
+///
+/// The lag at which appends are dropped is private, so any lag counts for one that leaves a gap.
 fn may_drop(node: &KvNode, message: &Message<Command>) -> bool {
     let KvNode::InMemory(kv, _) = node else {
         return false;
     };
 
-    let last = kv.raft().log().last().index;
-    let is_droppable = match message {
-        Message::Append { previous, entries, .. } => !entries.is_empty() && previous.index > last,
-        Message::AppendMembers { previous, .. } => previous.index > last,
-        Message::InstallSnapshot { commands, is_last, .. } => *is_last || !commands.is_empty(),
+    let (raft, applied) = (kv.raft(), kv.machine().applied());
+    let is_lagging = applied < raft.commit_index();
+    let is_loading = raft.snapshot().is_some_and(|snapshot| applied < snapshot.position().index);
+    let leaves_gap = |previous: &Position| previous.index > raft.log().last().index;
+    match message {
+        Message::Append { previous, entries, .. } => {
+            is_lagging && leaves_gap(previous) && !entries.is_empty()
+        }
+        Message::AppendMembers { previous, .. } => is_lagging && leaves_gap(previous),
+        Message::InstallSnapshot { commands, is_last, .. } => {
+            is_loading && (*is_last || !commands.is_empty())
+        }
         _ => false,
-    };
-    is_droppable && kv.machine().applied() < kv.raft().commit_index()
+    }
 }
 
 /// The start of the longest lease that is still valid at `time`.
