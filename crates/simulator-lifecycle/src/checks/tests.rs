@@ -15,7 +15,7 @@ use super::*;
 use crate::cluster::Cluster;
 use crate::environment::{Machine, Request};
 use crate::node::{Node, Program, Record};
-use crate::volume::{Loss, Volume};
+use crate::volume::{Outdated, Volume};
 use crate::{Backup, Launch, Plan};
 
 const LEADER: NodeId = NodeId(0);
@@ -201,6 +201,7 @@ fn address_of_old_copy_is_corrected_only_if_it_knows_no_member() {
     let stored = |address: &str| Some(vec![(NodeId(2), address.to_owned())]);
     let members = |ids: [u32; 2]| Members::majority(ids.map(NodeId)).ok();
     env.machine_mut(LEADER).id = Some(NodeId(1));
+    env.clusters[0].members = members([1, 2]);
     env.machine_mut(LEADER).joined_members = stored("reused:1");
     env.machine_mut(JOINER).id = Some(NodeId(2));
     env.clusters[0].record_address(NodeId(1), "leader:1");
@@ -210,8 +211,7 @@ fn address_of_old_copy_is_corrected_only_if_it_knows_no_member() {
     env.machine_mut(JOINER).volume.members = members([2, 3]);
     assert!(!env.correct_joined_members(LEADER), "a guess reaches an intact node");
 
-    let loss = Loss { has_lost_records: true, witnesses: Vec::new() };
-    env.machine_mut(JOINER).volume.loss = Some(loss);
+    env.machine_mut(JOINER).volume.outdated = Some(Outdated::RolledBack);
     env.machine_mut(JOINER).volume.members = members([1, 2]);
     assert!(!env.correct_joined_members(LEADER), "the old copy can dial the leader");
 

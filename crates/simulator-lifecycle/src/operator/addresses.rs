@@ -12,8 +12,9 @@ use transport::NodeId;
 use super::{ORIGINAL, OperatorContext};
 use crate::cluster::Cluster;
 use crate::coverage;
-use crate::environment::Environment;
+use crate::environment::{Environment, Machine};
 use crate::sequence::ForeignNode;
+use crate::volume::Outdated;
 
 /// How long after the faults the operator corrects the lists of an unhealthy cluster.
 const STALE_FOR: Duration = Duration::from_secs(3);
@@ -240,17 +241,29 @@ impl Environment {
         has_changed
     }
 
-    /// Whether a host runs from an old copy whose members have all moved or are gone. It cannot dial
-    /// its cluster, and a peer that only guesses its address does not make it exit.
+    /// Whether a host runs from an old copy, and neither it nor an intact voter has the other's
+    /// address. A peer that only guesses its address does not make it exit.
     fn is_stranded_old_copy(&self, host: NodeId) -> bool {
-        let (cluster, machine) = (self.cluster_of(host), self.machine(host));
-        let is_reachable = |node| {
-            self.clusters[cluster].fixed_address(node).is_some()
-                && self.host_of(cluster, node).is_some()
+        let (cluster, copy) = (self.cluster_of(host), self.machine(host));
+        let history = &self.clusters[cluster];
+        let is_configured_with = |own: &Machine, peer: &Machine| {
+            let configured = own.joined_members.as_ref().unwrap_or(&history.options.list);
+            configured.iter().any(|(id, it)| peer.node() == Some(*id) && *it == peer.address)
         };
-        let is_cut_off = |members: &Members| !members.ids().into_iter().any(is_reachable);
-        !machine.volume.is_intact()
-            && machine.exit.is_none()
-            && machine.volume.members.as_ref().is_some_and(is_cut_off)
+        let is_in_log = |node| copy.volume.members.iter().any(|it| it.ids().contains(&node));
+
+        let can_connect = |peer: &Machine| {
+            let Some(node) = peer.node().filter(|&it| history.has_voter(it)) else {
+                return false;
+            };
+            let is_at_known_address =
+                history.fixed_address(node).is_some() || is_configured_with(copy, peer);
+            peer.cluster == Some(cluster)
+                && peer.volume.is_intact()
+                && (is_configured_with(peer, copy) || is_in_log(node) && is_at_known_address)
+        };
+        copy.volume.outdated == Some(Outdated::RolledBack)
+            && copy.exit.is_none()
+            && !self.machines.iter().any(can_connect)
     }
 }

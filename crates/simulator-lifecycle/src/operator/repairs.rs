@@ -17,7 +17,7 @@
 //! | a single server exited because of another cluster | configure its cluster ID, and delete its `verdict` file |
 //! | a node at a new address is configured by name, and its list contains no current node | append a member to the list |
 //! | a joined server moved, and so did its peers | correct their addresses in its `node.toml` |
-//! | a node moved and was rolled back, and all members in its log have moved or are gone | correct its address in the `node.toml` of the joined servers, so that it exits |
+//! | a node moved and was rolled back, and all members in its log have moved or are gone | correct its address in the `node.toml` of one joined voter, so that it exits |
 //! | an unlisted node moved, and all members in its log have also moved or are gone | return it to its former address |
 
 use std::time::Duration;
