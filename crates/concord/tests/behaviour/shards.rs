@@ -55,6 +55,7 @@ fn shards(dir: &Path, flags: &str, count: usize) -> Vec<String> {
     let write = |number| {
         let output = run(dir, &format!("check {flags} --json --shard {number}/{count}"));
         assert!(output.code != 2, "{output:?}");
+        assert!(!output.out.is_empty(), "shard {number}/{count} printed no result: {output:?}");
         let name = format!("{number}.json");
         std::fs::write(dir.join(&name), output.out).expect("a file");
         name
