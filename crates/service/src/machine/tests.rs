@@ -2,6 +2,7 @@
 
 mod export;
 mod release;
+mod variants;
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;

@@ -18,3 +18,4 @@ mod nodes;
 mod rewrites;
 #[cfg(feature = "simulate")]
 mod simulation;
+mod stored;
