@@ -17,6 +17,7 @@ mod results;
 mod scripts;
 mod shards;
 mod snapshots;
+mod stored;
 mod ties;
 mod trace;
 mod traced;
