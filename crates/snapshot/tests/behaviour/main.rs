@@ -24,6 +24,7 @@ mod slow_links;
 mod small_messages;
 mod stacks;
 mod stored;
+mod stored_logs;
 mod traced;
 mod verifier;
 mod weights;

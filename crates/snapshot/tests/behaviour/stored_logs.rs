@@ -1,0 +1,139 @@
+//! Format compatibility: the logs that earlier releases wrote for each wrapper, and their snapshots.
+//!
+//! `data/logs.txt` says how each was written. The expected values are those of that release.
+#![cfg(feature = "serde")]
+
+use std::convert::Infallible;
+
+use snapshot::fifo::{Fifo, FifoConfig, FrameBody};
+use snapshot::restore::{CheckedRestore, Restored};
+use snapshot::trace::{TraceKind, Traced, TracedConfig};
+use snapshot::verify::Journaled;
+use snapshot::{
+    AbortReason, GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotId, SnapshotMessage,
+    SnapshotRequest, Snapshotting,
+};
+use testkit::fixture::{self, assert_variants};
+use transport::cluster::Cluster;
+use transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time};
+
+const LOGS: &str = include_str!("../data/logs.txt");
+const A: NodeId = NodeId(0);
+const B: NodeId = NodeId(1);
+
+/// Adds the numbers that it receives, and stores each sum.
+#[derive(Clone, Debug)]
+struct Sum(u64);
+
+impl Process for Sum {
+    type Message = u64;
+    type Request = ();
+    type Event = ();
+    type Record = u64;
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        if let Input::Message { message, .. } = input {
+            self.0 += message;
+            cx.persist(self.0);
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        None
+    }
+}
+
+impl Recover for Sum {
+    type Config = ();
+    type Error = Infallible;
+
+    fn recover((): &(), log: Vec<Stored<u64>>) -> Result<Self, Infallible> {
+        Ok(Self(log.last().map_or(0, |stored| stored.record)))
+    }
+}
+
+#[test]
+fn fifo_recovers_its_incarnation() {
+    let config = FifoConfig::new(A, [A, B], ());
+    let node = Fifo::<Sum>::recover(&config, fixture::log("fifo", LOGS)).unwrap();
+    assert_eq!((node.process().0, node.incarnation()), (14, 4));
+}
+
+#[test]
+fn snapshotting_recovers_its_incarnation() {
+    let config = SnapshotConfig::new(A, [A, B], ());
+    let node = Snapshotting::<Sum>::recover(&config, fixture::log("snapshotting", LOGS)).unwrap();
+    assert_eq!((node.process().0, node.incarnation()), (14, 4));
+}
+
+#[test]
+fn traced_recovers_its_clock() {
+    let config = TracedConfig::new(A, [A, B], ());
+    let node = Traced::<Sum>::recover(&config, fixture::log("traced", LOGS)).unwrap();
+    assert_eq!((node.process().0, node.clock().as_slice()), (14, &[3_145_731, 8][..]));
+}
+
+#[test]
+fn journaled_recovers_its_process() {
+    let node = Journaled::<Sum>::recover(&(), fixture::log("journaled", LOGS)).unwrap();
+    assert_eq!(node.process().0, 14);
+}
+
+/// The snapshot from which the log `restored` began.
+fn origin() -> GlobalSnapshot<u64, u64> {
+    GlobalSnapshot {
+        id: SnapshotId { initiator: B, incarnation: 2, number: 3 },
+        states: [(A, 100), (B, 100)].into(),
+        channels: [((B, A), vec![7])].into(),
+    }
+}
+
+#[test]
+fn restored_log_is_not_restored_again() {
+    let configs = origin().restore([A, B], |_, &sum| ((), vec![sum])).unwrap();
+    let mut cluster = Cluster::<Restored<Sum>>::new([A, B], |node| configs[&node].clone());
+    cluster.replace_disk(A, fixture::records("restored", LOGS)).unwrap();
+    assert_eq!(cluster.start().unwrap().running(A).unwrap().process().0, 110);
+}
+
+#[test]
+fn log_tells_whether_the_channel_to_oneself_is_open() {
+    for (name, incarnation, is_open) in [("snapshotting", 4, false), ("loopback", 2, true)] {
+        let config = |node| SnapshotConfig::new(node, [A, B], ());
+        let mut cluster = Cluster::<Snapshotting<Sum>>::new([A, B], config);
+        cluster.replace_disk(A, fixture::records(name, LOGS)).unwrap();
+        let mut cluster = cluster.start().unwrap();
+
+        cluster.request(A, SnapshotRequest::Take { id: RequestId(1) }).unwrap();
+        cluster.settle().unwrap();
+        let Some(SnapshotEvent::Taken { snapshot, .. }) = cluster.take_events(A).pop() else {
+            panic!("{name}: no snapshot");
+        };
+        assert_eq!(snapshot.id.incarnation, incarnation, "{name}");
+        assert_eq!(snapshot.channels.contains_key(&(A, A)), is_open, "{name}");
+    }
+}
+
+#[test]
+fn snapshot_with_message_to_oneself_is_restored() {
+    let snapshot: GlobalSnapshot<u64, u64> = fixture::value("snapshot", LOGS);
+    let json = include_str!("../data/snapshot-5a864d74.json");
+    assert_eq!(snapshot, serde_json::from_str(json).unwrap());
+    assert_eq!((snapshot.states[&A], snapshot.channel(A, A)), (3, &[4][..]));
+
+    let configs = snapshot.restore_checked(1, [A, B], |_, &sum| ((), vec![sum])).unwrap();
+    let cluster = Cluster::<CheckedRestore<Sum>>::new([A, B], |node| configs[&node].clone());
+    assert_eq!(cluster.start().unwrap().running(A).unwrap().process().0, 7);
+}
+
+/// The channels of a stored snapshot hold the messages of the wrappers inside `Snapshotting`, and
+/// a stored trace holds the kinds of its events.
+#[test]
+fn stored_variants_keep_their_indexes() {
+    assert_variants::<FrameBody<u64>>("Hello Message Acknowledge Outdated");
+    assert_variants::<SnapshotMessage<u64, u64>>("Process Marker Report Join Outcome Outdated");
+    assert_variants::<AbortReason>(
+        "Timeout MarkerMissing RecordingsMax ChannelFull Restarted RepeatedId NumbersExhausted",
+    );
+    assert_variants::<TraceKind>("Start Receive Request Durable Wake");
+}
