@@ -1,10 +1,11 @@
 //! Serde round trips of vector and Lamport clocks, and size limits on untrusted input.
 #![cfg(feature = "serde")]
 
-use clocks::{Causality, Lamport, LamportStamp, VectorClock};
+use clocks::{Causality, DriftPolicy, Lamport, LamportStamp, Succession, VectorClock};
 use serde::de::value::{Error, MapDeserializer, SeqDeserializer};
 use serde::de::{IntoDeserializer, Visitor};
 use serde::{Deserialize, Deserializer, forward_to_deserialize_any};
+use testkit::fixture::assert_variants;
 
 /// Decodes a clock of epoch 0. The sequence's length hint is the iterator's `size_hint`.
 fn decode(counters: impl Iterator<Item = u64>) -> Result<VectorClock, Error> {
@@ -91,6 +92,14 @@ fn json_format_is_stable() {
     let stamp = LamportStamp::new(7, 2);
     assert_eq!(serde_json::to_string(&stamp).unwrap(), r#"{"time":7,"actor":2}"#);
     assert_eq!(serde_json::to_string(&Causality::Before).unwrap(), r#""Before""#);
+}
+
+/// A stored `Roster` has a `Succession`. Users may store the others.
+#[test]
+fn stored_variants_keep_their_indexes() {
+    assert_variants::<Succession<u8>>("First Admitted Retired");
+    assert_variants::<DriftPolicy>("Reject Clamp Off");
+    assert_variants::<Causality>("Equal Before After Concurrent");
 }
 
 #[test]

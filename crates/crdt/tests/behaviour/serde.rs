@@ -85,6 +85,7 @@ fn set_and_map_formats_are_stable() {
     cart.remove(&2, &7).unwrap();
     let marker = format!(r#"{{"Removed":{{"series":{series},"sum":{sum}}}}}"#);
     assert_encoding(&cart, &format!("[[[1,[[1,1]]],[2,[[1,1]]]],[[7,[[2,1,{marker}]]]]]"));
+    assert_eq!(bincode(&cart), [2, 1, 1, 1, 1, 2, 1, 1, 1, 1, 7, 1, 2, 1, 1, 1, 1, 1, 10]);
 }
 
 #[test]

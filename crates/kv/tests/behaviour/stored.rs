@@ -1,13 +1,85 @@
-//! Format compatibility: messages and records of the first release, byte for byte.
+//! Format compatibility: messages, records and logs that earlier releases wrote, byte for byte.
 #![cfg(feature = "serde")]
 
-use kv::Command;
-use raft_core::{Message, Record};
-use testkit::fixture::assert_unchanged;
+use kv::{Ask, Command, Config, Event, Kv, Operation, Rejection, Reply, Request, SessionId};
+use raft_core::{Index, Message, Record};
+use testkit::fixture::{self, assert_unchanged, assert_variants};
+use transport::{Driver, Effect, NodeId, RequestId, Time};
 
 #[test]
 fn first_release_encodings_are_unchanged() {
     let stored = include_str!("../data/stored.txt");
     assert_unchanged::<Message<Command>>("message", stored);
     assert_unchanged::<Record<Command>>("record", stored);
+}
+
+/// A snapshot stores the last reply or rejection of each session.
+#[test]
+fn stored_variants_keep_their_indexes() {
+    assert_variants::<Command>("Open Execute Load LoadSession");
+    assert_variants::<Operation>("Put Append CompareAndSet Delete");
+    assert_variants::<Reply>("Opened Written Mismatch Deleted Value Changed HandedOver");
+    assert_variants::<Rejection>(
+        "SessionClosed AlreadyAnswered SequenceGap SequenceZero AlreadyApplied KeyTooLong
+         ValueTooLong OnlyInSnapshots",
+    );
+}
+
+/// Long enough after the start for a sole voter to elect itself.
+const NOW: Time = Time::from_millis(1_000);
+
+/// Makes all records durable, and returns the last event.
+fn settle(node: &mut Driver<Kv>) -> Option<Event> {
+    let mut last = None;
+    while let Some(effect) = node.next_effect().unwrap() {
+        match effect {
+            Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
+                node.durable(token, NOW).unwrap();
+            }
+            Effect::Emit { event, .. } => last = Some(event),
+            Effect::Send { .. } => unreachable!("the node has no peer"),
+        }
+    }
+    last
+}
+
+#[test]
+fn log_with_snapshot_keeps_keys_and_replies() {
+    let id = NodeId(0);
+    let config = Config::new(raft_core::Config::new(id, [id]).unwrap()).value_bytes_max(8).unwrap();
+    let log = fixture::log("log", include_str!("../data/log-55605d8.txt"));
+    let mut node = Driver::<Kv>::recover(id, &config, log, 0).unwrap();
+    for time in [Time::ZERO, NOW] {
+        node.wake(time);
+    }
+    settle(&mut node);
+
+    let mut call = |ask| {
+        node.request(Request { id: RequestId(1), ask }, NOW).unwrap();
+        node.wake(NOW);
+        match settle(&mut node) {
+            Some(Event::Done { reply, .. }) => Ok(reply),
+            Some(Event::Rejected { rejection, .. }) => Err(rejection),
+            other => panic!("unexpected response: {other:?}"),
+        }
+    };
+
+    // A retry gets the stored reply, and its operation is ignored.
+    for (session, sequence, reply) in [
+        (2, 1, Ok(Reply::Written)),
+        (4, 1, Ok(Reply::Mismatch { actual: Some("12345".into()) })),
+        (6, 1, Err(Rejection::ValueTooLong { bytes_max: 8 })),
+        (8, 1, Ok(Reply::Deleted { existed: false })),
+        (10, 3, Ok(Reply::Deleted { existed: true })),
+        (12, 1, Ok(Reply::Written)),
+    ] {
+        let session = SessionId(Index(session));
+        let operation = Operation::Delete { key: "a".into() };
+        assert_eq!(call(Ask::Execute { session, sequence, operation }), reply, "{session}");
+    }
+
+    for (key, value) in [("a", Some("123456")), ("b", None), ("c", Some("3"))] {
+        let value = value.map(Into::into);
+        assert_eq!(call(Ask::Get { key: key.into() }), Ok(Reply::Value { value }), "{key}");
+    }
 }

@@ -16,6 +16,7 @@ mod replays;
 mod rules;
 mod shrinking;
 mod simulation;
+mod stored;
 mod stuck_nodes;
 mod triggers;
 mod unsynced_states;

@@ -1,8 +1,16 @@
-//! Format compatibility: messages and records of the first release, byte for byte.
+//! Format compatibility: messages, records and logs that earlier releases wrote, byte for byte.
 #![cfg(feature = "serde")]
 
-use stores::{eventual, strong};
-use testkit::fixture::assert_unchanged;
+use std::time::Duration;
+
+use stores::quorum::QuorumSystem;
+use stores::{eventual, registers, strong};
+use testkit::fixture::{self, assert_unchanged, assert_variants};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId};
+
+const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+const ID: RequestId = RequestId(1);
 
 #[test]
 fn first_release_formats_are_unchanged() {
@@ -12,4 +20,43 @@ fn first_release_formats_are_unchanged() {
     let stored = include_str!("../data/stored-eventual.txt");
     assert_unchanged::<eventual::Message>("message", stored);
     assert_unchanged::<eventual::Record>("record", stored);
+}
+
+#[test]
+fn record_variants_keep_their_indexes() {
+    assert_variants::<registers::Record>(
+        "Incarnation Version Checkpoint Page Closing Purged Standing",
+    );
+    assert_variants::<registers::Standing>("Member Rejoining DiskLost");
+    assert_variants::<eventual::Record>("Changed Written Checkpoint Page Closing Purged DiskLost");
+}
+
+/// A node that rejoins for the second time must write above the floor of its first rejoin.
+#[test]
+fn stored_reservations_raise_the_next_floor() {
+    let [lost, survivors @ ..] = NODES;
+    let config = |id| {
+        let config = strong::Config::new(id, QuorumSystem::majority(NODES).unwrap()).unwrap();
+        config.replaces_lost_disk(id == lost)
+    };
+    let mut cluster = Cluster::<strong::Store>::new(NODES, config);
+    let logs = include_str!("../data/log-strong-82da3aaf.txt");
+    for node in survivors {
+        cluster.replace_disk(node, fixture::records(&node.to_string(), logs)).unwrap();
+    }
+    let mut cluster = cluster.start().unwrap();
+    cluster.run(Duration::from_secs(5)).unwrap();
+
+    let mut call = |request| {
+        cluster.request(lost, request).unwrap();
+        cluster.settle().unwrap();
+        cluster.take_events(lost).pop().unwrap()
+    };
+    let read = call(strong::Request::Read { id: ID, key: "x".into() });
+    let strong::Event::Read { version, .. } = read else { panic!("{read:?}") };
+    assert_eq!(version.value, Some("1".into()));
+
+    let write = call(strong::Request::Write { id: ID, key: "x".into(), value: Some("2".into()) });
+    let strong::Event::Written { timestamp, .. } = write else { panic!("{write:?}") };
+    assert_eq!(timestamp.counter, (2 << 32) + 2);
 }
