@@ -1,6 +1,8 @@
 //! Tests of the bootstrap state machine, including random schedules with delayed reports, crashes
 //! and lost volumes.
 
+mod stored;
+
 use transport::NodeId;
 use transport::environment::Change;
 

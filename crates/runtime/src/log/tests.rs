@@ -4,6 +4,7 @@ mod foreign;
 mod in_use;
 mod power;
 mod rewrite;
+mod stored;
 mod stream;
 pub(super) mod windows;
 

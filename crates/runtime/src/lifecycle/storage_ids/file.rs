@@ -192,3 +192,6 @@ impl Entry {
         NodeId(u32::try_from(self.storage_id).unwrap_or_default())
     }
 }
+
+#[cfg(test)]
+mod tests;

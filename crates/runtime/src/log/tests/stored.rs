@@ -1,0 +1,45 @@
+//! Rewritten logs that releases wrote, and the stored kinds of records. See `tests/data/README.md`.
+
+use std::fs;
+use std::path::Path;
+
+use super::*;
+use crate::log::format::Kind;
+
+fn load(fixture: &str) -> Disk {
+    let disk = new_disk();
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/rewrites").join(fixture);
+    for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
+        disk.move_in(entry.file_name().to_str().unwrap(), &fs::read(entry.path()).unwrap());
+    }
+    disk
+}
+
+#[test]
+fn finished_rewrites_of_releases_open() {
+    for fixture in ["finished-0.1.4", "finished-0.1.5"] {
+        assert_eq!(open(&load(fixture)).unwrap().1, expected(101..=143), "{fixture}");
+    }
+}
+
+#[test]
+fn unfinished_rewrites_of_releases_are_discarded() {
+    for (fixture, is_marked) in [("unfinished-0.1.4", false), ("unfinished-0.1.5", true)] {
+        let disk = load(fixture);
+        let header = SegmentHeader::decode(&disk.bytes(&crate::log::segment_name(5))).unwrap();
+        assert_eq!(header.begins_rewrite, is_marked, "{fixture}");
+        assert_eq!(open(&disk).unwrap().1, expected(1..=40), "{fixture}");
+    }
+}
+
+#[test]
+fn record_kinds_keep_their_numbers() {
+    for kind in [Kind::Record, Kind::Checkpoint, Kind::Seal] {
+        let number = match kind {
+            Kind::Record => 1,
+            Kind::Checkpoint => 2,
+            Kind::Seal => 3,
+        };
+        assert_eq!(kind as u8, number);
+    }
+}
