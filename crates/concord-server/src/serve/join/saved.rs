@@ -93,6 +93,9 @@ impl Saved {
 }
 
 #[cfg(test)]
+mod fixtures;
+
+#[cfg(test)]
 mod tests {
     use redis_machine::Endpoint;
     use transport::NodeId;
