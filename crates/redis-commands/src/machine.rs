@@ -45,6 +45,8 @@ mod settings;
 mod snapshot;
 mod sort;
 pub(crate) mod statistics;
+#[cfg(test)]
+mod stored_names;
 mod stream;
 mod strings;
 mod table;
