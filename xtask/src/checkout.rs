@@ -10,8 +10,6 @@ use crate::{shell, sources};
 /// A commit whose files are on disk.
 #[derive(Debug)]
 pub(crate) struct Checkout {
-    /// The full commit hash.
-    pub(crate) commit: String,
     pub(crate) root: PathBuf,
     /// Every file of the commit, relative to the root.
     pub(crate) files: Vec<String>,
@@ -61,7 +59,7 @@ impl Checkout {
             shell::check(git(&["checkout-index", "--all", "--force", &prefix]))?;
             write(&complete, b"")?;
         }
-        Ok(Self { commit, root, files })
+        Ok(Self { root, files })
     }
 }
 

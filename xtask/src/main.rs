@@ -49,7 +49,7 @@ enum Task {
     Hosts(hosts::Args),
     /// Runs mutation tests: removing a safety check must fail a named test.
     Mutants(mutants::Args),
-    /// Runs the tests and README examples of an earlier commit against the current sources.
+    /// Runs the documented programs of the previous release against the current crates.
     Compat(compat::Args),
     /// Runs the benchmarks against other libraries.
     Bench(bench::Args),

@@ -83,8 +83,13 @@ pub(crate) struct Target {
 impl Workspace {
     /// Loads the workspace with `cargo metadata`.
     pub(crate) fn load() -> Result<Self, String> {
+        Self::load_from(&root())
+    }
+
+    /// Loads the workspace in this directory, such as that of an earlier commit.
+    pub(crate) fn load_from(root: &Path) -> Result<Self, String> {
         let mut command = shell::cargo();
-        command.args(["metadata", "--format-version", "1", "--no-deps"]).current_dir(root());
+        command.args(["metadata", "--format-version", "1", "--no-deps"]).current_dir(root);
         let (status, json) = shell::stdout(command)?;
         if !status.success() {
             return Err("cargo metadata failed".to_owned());

@@ -101,7 +101,7 @@ pub(crate) fn resolve(file: &str, relative: &str) -> String {
 }
 
 /// The anchors that a git host gives to the headings of a page.
-fn anchors(page: &str) -> impl Iterator<Item = String> {
+pub(crate) fn anchors(page: &str) -> impl Iterator<Item = String> {
     let headings = page.lines().filter(|line| line.starts_with('#'));
     headings.map(|line| {
         let title = line.trim_start_matches('#').trim().to_lowercase();
