@@ -1,13 +1,13 @@
 //! The names that manifests, scripts and dashboards use: crates, features, flags, JSON fields and
 //! metrics.
 //!
-//! A name from the release's pages must still be in backticks on some page. A flag is any word in
+//! A name from the release's pages must still appear as code on some page. A flag is any word in
 //! backticks that begins with `--`. Fields and metrics look like Rust's names, so they are taken only
 //! from the pages on monitoring, and from the sections of the binaries' pages that mention them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pulldown_cmark::{Event, Parser, Tag};
+use pulldown_cmark::{Event, Parser, Tag, TagEnd};
 
 use super::breaks::{Break, Stage};
 use super::release::{Release, is_user_page};
@@ -45,8 +45,8 @@ pub(super) fn removed(
     findings.note(found);
 
     for page in workspace.files()?.iter().filter(|file| is_user_page(file)) {
-        for name in names_of(&read(&workspace.root.join(page))?, Fields::Everywhere) {
-            names.remove(&name);
+        for word in code(&read(&workspace.root.join(page))?).iter().flat_map(|it| words(it)) {
+            names.remove(word);
         }
     }
 
@@ -108,8 +108,10 @@ fn names_of(page: &str, fields: Fields) -> BTreeSet<String> {
 
         // A path such as `Status::is_ready` is Rust's.
         for span in section.code_spans.iter().filter(|span| !span.contains("::")) {
-            let words = span.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c));
-            let found = words.filter(|word| is_flag(word) || has_fields && is_field(word));
+            // The words of a command or a path are not fields, but a query may contain a metric.
+            let is_phrase = span.contains([' ', '/']);
+            let is_field = |word: &str| is_name(word) && (!is_phrase || word.contains('_'));
+            let found = words(span).filter(|word| is_flag(word) || has_fields && is_field(word));
             names.extend(found.map(str::to_owned));
         }
     }
@@ -134,16 +136,36 @@ fn sections(page: &str) -> Vec<Section> {
     sections
 }
 
+/// The code spans and code blocks of a page.
+fn code(page: &str) -> Vec<String> {
+    let mut code = Vec::new();
+    let mut is_in_block = false;
+    for event in Parser::new(page) {
+        match event {
+            Event::Start(Tag::CodeBlock(_)) => is_in_block = true,
+            Event::End(TagEnd::CodeBlock) => is_in_block = false,
+            Event::Text(text) if is_in_block => code.push(text.into_string()),
+            Event::Code(span) => code.push(span.into_string()),
+            _ => {}
+        }
+    }
+    code
+}
+
+fn words(code: &str) -> impl Iterator<Item = &str> {
+    code.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c))
+}
+
 fn mentions_fields(text: &str) -> bool {
     let text = text.to_lowercase();
     text.contains("json") || text.contains("metric")
 }
 
 fn is_flag(word: &str) -> bool {
-    word.strip_prefix("--").is_some_and(is_field)
+    word.strip_prefix("--").is_some_and(is_name)
 }
 
-fn is_field(word: &str) -> bool {
+fn is_name(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_lowercase())
 }
 
@@ -152,7 +174,7 @@ mod tests {
     use super::*;
 
     const PAGE: &str = "# Run\n`serve --id=1 -- x` calls `step`, not --bare.\n\
-        # Output\n| `link_up{node}`, `Status::is_ready`, `OK` | with `--json` |\n";
+        # Output\n| `link_up{node}`, `Status::is_ready`, `OK` | with `--json` | `ctl status` |\n";
 
     fn names(fields: Fields) -> Vec<String> {
         names_of(PAGE, fields).into_iter().collect()
@@ -167,5 +189,11 @@ mod tests {
     fn fields_come_from_the_sections_that_mention_them() {
         assert_eq!(names(Fields::InTheirSections), ["--id", "--json", "link_up", "node"]);
         assert!(names(Fields::Everywhere).contains(&"step".to_owned()));
+    }
+
+    #[test]
+    fn only_code_keeps_a_name() {
+        let page = "`--id` and --bare\n```console\n$ serve --join\n```\nstep";
+        assert_eq!(code(page), ["--id", "$ serve --join\n"]);
     }
 }

@@ -95,14 +95,15 @@ impl Release {
         let mut programs = Vec::new();
         let mut counts = Counts::default();
 
-        for file in self.files.iter().filter(|file| is_user_page(file) || is_source(file)) {
+        for file in self.files.iter().filter(|file| file.ends_with(".md") || is_source(file)) {
             let text = read(&self.workspace.root.join(file))?;
             let (blocks, hidden): (Vec<Block>, _) = if is_source(file) {
                 (blocks::of_source(&text), Hidden::of(&text))
             } else {
                 (blocks::of_page(&text), Hidden::default())
             };
-            let is_stable = self.owner(file).is_none_or(|package| self.is_stable(package));
+            let is_stable = (is_user_page(file) || is_source(file))
+                && self.owner(file).is_none_or(|package| self.is_stable(package));
             let module = Path::new(file).with_extension("");
             let is_hidden = hidden_modules.iter().any(|hidden| module.starts_with(hidden));
 
