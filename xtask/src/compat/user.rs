@@ -85,7 +85,7 @@ struct Build {
 /// A line of Cargo's JSON output.
 #[derive(Debug, Deserialize)]
 #[serde(tag = "reason", rename_all = "kebab-case")]
-enum Message {
+enum CargoLine {
     CompilerMessage {
         target: Target,
         message: Diagnostic,
@@ -214,12 +214,12 @@ impl<'a> UserPackage<'a> {
         for line in shell::run(command, None)?.output.lines() {
             match serde_json::from_str(line) {
                 // For the binaries, Cargo also compiles the library while it is empty.
-                Ok(Message::CompilerArtifact { target, executable })
+                Ok(CargoLine::CompilerArtifact { target, executable })
                     if target.name != BLOCKS || targets == "--tests" =>
                 {
                     build.executables.insert(target.name, executable);
                 }
-                Ok(Message::CompilerMessage { target, message }) if message.level == "error" => {
+                Ok(CargoLine::CompilerMessage { target, message }) if message.level == "error" => {
                     match self.culprit(&target.name, &message.rendered) {
                         Some(name) => build.errors.entry(name).or_default().push(message.rendered),
                         None => other_errors.push_str(&message.rendered),
