@@ -25,7 +25,7 @@ const SERVER: &str = "concord-server";
 
 /// The default members that enable `weaken`.
 const BUG_INJECTION_CRATES: [&str; 5] =
-    ["concord", "concord-harness", "concord-models", "concord-testbed", "explorer"];
+    ["concord", "concord-harness", "concord-models", "concord-campaigns", "explorer"];
 
 /// `cargo xtask dist`.
 #[derive(Debug, clap::Args)]
@@ -71,7 +71,7 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
     add_package(workspace, "concord", program.path(), &dir)?;
     add_package(workspace, SERVER, &server, &dir)?;
     for file in ["README.md", "LICENSE-APACHE", "LICENSE-MIT"] {
-        copy(&workspace.root.join("crates/concord").join(file), &dir.join(file))?;
+        copy(&workspace.require("concord")?.dir().join(file), &dir.join(file))?;
     }
     write(&dir.join("LICENSES.txt"), licenses::text(workspace, &host)?.as_bytes())?;
     let mut manual = Command::new(program.path());
@@ -126,7 +126,7 @@ fn add_package(
     dir: &Path,
 ) -> Result<(), String> {
     copy(binary, &dir.join(format!("{package}{}", env::consts::EXE_SUFFIX)))?;
-    let docs = format!("crates/{package}/docs/");
+    let docs = format!("{}/docs/", workspace.relative_dir(workspace.require(package)?));
     for file in workspace.files()? {
         if let Some(name) = file.strip_prefix(&docs) {
             let source = workspace.root.join(&file);

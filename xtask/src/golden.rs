@@ -50,7 +50,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 fn find(workspace: &Workspace) -> Result<Vec<Module>, String> {
     let mut modules = Vec::new();
     for file in workspace.files()? {
-        if let Some(module) = Module::of(&file)
+        if let Some(module) = Module::of(workspace, &file)
             && read(&workspace.root.join(&file))?.contains("expect_test::")
         {
             modules.push(module);
@@ -95,16 +95,17 @@ fn update_command(
 }
 
 impl Module {
-    /// The module in a file below `crates/PACKAGE/tests`.
-    fn of(file: &str) -> Option<Self> {
-        let parts: Vec<&str> = file.strip_suffix(".rs")?.split('/').collect();
-        let ["crates", package, "tests", binary, path @ ..] = parts.as_slice() else {
+    /// The module in a file below a package's `tests`.
+    fn of(workspace: &Workspace, file: &str) -> Option<Self> {
+        let (package, path) = workspace.locate(file)?;
+        let parts: Vec<&str> = path.strip_suffix(".rs")?.split('/').collect();
+        let ["tests", binary, path @ ..] = parts.as_slice() else {
             return None;
         };
 
         let names = path.iter().filter(|name| !matches!(**name, "main" | "mod"));
         let filter = names.flat_map(|name| [*name, "::"]).collect();
-        Some(Self { package: (*package).to_owned(), binary: (*binary).to_owned(), filter })
+        Some(Self { package: package.name.clone(), binary: (*binary).to_owned(), filter })
     }
 }
 
@@ -114,22 +115,34 @@ mod tests {
 
     #[test]
     fn path_gives_binary_and_filter() {
-        for (file, binary, filter) in [
-            ("crates/a/tests/long/strong/exhaustive.rs", "long", "strong::exhaustive::"),
-            ("crates/a/tests/long/strong/mod.rs", "long", "strong::"),
-            ("crates/a/tests/behaviour/main.rs", "behaviour", ""),
-            ("crates/a/tests/pictures.rs", "pictures", ""),
-        ] {
-            let module = Module::of(file).unwrap();
-            assert_eq!([module.package, module.binary, module.filter], ["a", binary, filter]);
+        let workspace = Workspace::load().unwrap();
+        for (package, dir) in [("kv", "crates/kv"), ("objects", "crates/consistency/parts/objects")]
+        {
+            let module = |path| Module::of(&workspace, &format!("{dir}/{path}"));
+            for (path, binary, filter) in [
+                ("tests/long/strong/exhaustive.rs", "long", "strong::exhaustive::"),
+                ("tests/long/strong/mod.rs", "long", "strong::"),
+                ("tests/behaviour/main.rs", "behaviour", ""),
+                ("tests/pictures.rs", "pictures", ""),
+            ] {
+                let module = module(path).unwrap();
+                assert_eq!(
+                    [module.package, module.binary, module.filter],
+                    [package, binary, filter]
+                );
+            }
+            assert_eq!(module("src/lib.rs"), None);
+            assert_eq!(module("tests/data/election.txt"), None);
         }
-        assert_eq!(Module::of("crates/a/src/lib.rs"), None);
-        assert_eq!(Module::of("crates/a/tests/data/election.txt"), None);
     }
 
     #[test]
     fn package_without_recorded_results_is_rejected() {
-        let module = |name| Module::of(&format!("crates/{name}/tests/long.rs")).unwrap();
+        let module = |name: &str| Module {
+            package: name.to_owned(),
+            binary: "long".to_owned(),
+            filter: String::new(),
+        };
         let both = || vec![module("a"), module("b")];
         assert_eq!(select(both(), &[]), Ok(both()));
         assert_eq!(select(both(), &["b".to_owned()]), Ok(vec![module("b")]));

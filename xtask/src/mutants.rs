@@ -100,7 +100,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
         return Err(errors.join("\n"));
     }
 
-    let mut mutants = selected(&all, &args.names, args.package.as_deref())?;
+    let mut mutants = selected(&workspace, &all, &args.names, args.package.as_deref())?;
     if let Some(shard) = args.shard {
         mutants = shard.of(&mutants).to_vec();
     }
@@ -142,14 +142,15 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
 
 /// The mutants of `package` that match a name, or all if there is no name. Every name must match.
 fn selected<'a>(
+    workspace: &Workspace,
     all: &'a [Mutant],
     names: &[String],
     package: Option<&str>,
 ) -> Result<Vec<&'a Mutant>, String> {
     let mut mutants: Vec<_> = all.iter().collect();
     if let Some(package) = package {
-        let dir = format!("crates/{package}/");
-        mutants.retain(|mutant| mutant.edits[0].file.starts_with(&dir));
+        let owner = workspace.require(package)?;
+        mutants.retain(|mutant| workspace.is_file_of(owner, &mutant.edits[0].file));
         if mutants.is_empty() {
             return Err(format!("no crate {package:?} has mutants"));
         }
@@ -276,7 +277,21 @@ mod tests {
 
     #[test]
     fn unknown_mutant_is_rejected() {
-        assert!(selected(&[], &["no such mutant".to_owned()], None).is_err());
+        let workspace = Workspace::load().unwrap();
+        assert!(selected(&workspace, &[], &["no such mutant".to_owned()], None).is_err());
+    }
+
+    #[test]
+    fn mutants_of_a_part_are_not_its_owners() {
+        let workspace = Workspace::load().unwrap();
+        let (all, _) = files::all(&workspace);
+        let are_in_parts = |package| -> Vec<bool> {
+            let mutants = selected(&workspace, &all, &[], Some(package)).unwrap();
+            let is_in_parts = |file: &str| file.starts_with("crates/redis-machine/parts/");
+            mutants.iter().map(|mutant| is_in_parts(&mutant.edits[0].file)).collect()
+        };
+        assert!(!are_in_parts("redis-machine").contains(&true));
+        assert!(!are_in_parts("redis-lua").contains(&false));
     }
 
     #[test]

@@ -95,7 +95,7 @@ fn generate(workspace: &Workspace, args: &Args, dir: &Path) -> Result<Generated,
     let provenance = if args.allow_dirty && !sources::has_git(&workspace.root) {
         Provenance::default()
     } else {
-        Provenance::of(&workspace.root, &libraries)?
+        Provenance::of(&workspace.root, |file| is_input(workspace, &libraries, file))?
     };
     if !args.allow_dirty {
         provenance.require_clean()?;
@@ -136,7 +136,15 @@ fn generate(workspace: &Workspace, args: &Args, dir: &Path) -> Result<Generated,
     Ok(Generated { sources, packages, version, provenance })
 }
 
-/// The files of these libraries, as they are packaged.
+/// Whether a file belongs to one of these libraries, or is one that their packages inherit from.
+fn is_input(workspace: &Workspace, libraries: &[&str], file: &str) -> bool {
+    let is_packaged = |package: &Package| libraries.contains(&package.name.as_str());
+    matches!(file, "Cargo.toml" | "Cargo.lock")
+        || workspace.package_of(file).is_some_and(is_packaged)
+}
+
+/// The files of these libraries, as they are packaged. A part stays in its owner's directory, and
+/// Cargo omits it from the owner's package.
 fn library_files(
     workspace: &Workspace,
     originals: &Files,
@@ -151,14 +159,15 @@ fn library_files(
 
     let mut files = Files::new();
     for (name, bytes) in originals {
-        let path: Vec<&str> = name.split('/').collect();
-        let content = match path[..] {
-            ["crates", library, ..] if !libraries.contains(&library) => continue,
-            ["crates", _, "examples" | "tests", ..] => continue,
-            ["crates", library, "Cargo.toml"] => {
+        let Some((package, path)) = workspace.locate(name) else { continue };
+        let library = package.name.as_str();
+        let content = match path.split('/').collect::<Vec<_>>()[..] {
+            _ if !libraries.contains(&library) => continue,
+            ["examples" | "tests", ..] => continue,
+            ["Cargo.toml"] => {
                 manifests::of_library(&text_of(originals, name)?, library, provenance, args)?.into()
             }
-            ["crates", ..] if name.ends_with(".md") => {
+            _ if name.ends_with(".md") => {
                 let page = text_of(originals, name)?;
                 let mut page =
                     pages::with_package_names(&page, &is_library, args.registry.as_deref());
@@ -167,8 +176,7 @@ fn library_files(
                 }
                 page.into()
             }
-            ["crates", ..] => bytes.clone(),
-            _ => continue,
+            _ => bytes.clone(),
         };
         files.insert(name.clone(), content);
     }
@@ -231,5 +239,24 @@ mod tests {
         );
         let error = publication_order(&workspace, &["concord".to_owned()]).unwrap_err();
         assert!(error.contains("raft-core"), "{error}");
+    }
+
+    #[test]
+    fn part_and_owner_are_packaged_independently() {
+        let workspace = Workspace::load().unwrap();
+        let owner = "crates/consistency/src/lib.rs";
+        let part = "crates/consistency/parts/objects/src/lib.rs";
+        let names = [owner, part, "crates/consistency/parts/objects/tests/a.rs"];
+        let originals = names.map(|name| (name.to_owned(), Vec::new())).into();
+
+        for (library, own, other) in [("consistency", owner, part), ("objects", part, owner)] {
+            let (provenance, args) = Default::default();
+            let files = library_files(&workspace, &originals, &[library], &provenance, &args);
+            assert_eq!(Vec::from_iter(files.unwrap().into_keys()), [own]);
+
+            let are_inputs =
+                [own, other, "Cargo.lock"].map(|it| is_input(&workspace, &[library], it));
+            assert_eq!(are_inputs, [true, false, true]);
+        }
     }
 }

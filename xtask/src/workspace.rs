@@ -122,6 +122,36 @@ impl Workspace {
         self.packages.iter().find(|package| package.name == name)
     }
 
+    /// As [`package`](Self::package), for one that must exist.
+    pub(crate) fn require(&self, name: &str) -> Result<&Package, String> {
+        self.package(name).ok_or_else(|| format!("there is no package `{name}`"))
+    }
+
+    /// The directory of a package as a path from the root, with `/`.
+    pub(crate) fn relative_dir(&self, package: &Package) -> String {
+        let dir = package.dir().strip_prefix(&self.root).unwrap_or(package.dir());
+        dir.to_string_lossy().replace('\\', "/")
+    }
+
+    /// The package of a file, given by its path from the root. A file in `OWNER/parts/NAME` belongs
+    /// to `NAME` alone.
+    pub(crate) fn package_of(&self, file: &str) -> Option<&Package> {
+        let path = self.root.join(file);
+        let enclosing = self.packages.iter().filter(|package| path.starts_with(package.dir()));
+        enclosing.max_by_key(|package| package.dir())
+    }
+
+    /// Whether `package` is the [package of this file](Self::package_of).
+    pub(crate) fn is_file_of(&self, package: &Package, file: &str) -> bool {
+        self.package_of(file).is_some_and(|own| own.name == package.name)
+    }
+
+    /// The [package of a file](Self::package_of), and the file's path within that package.
+    pub(crate) fn locate<'a>(&self, file: &'a str) -> Option<(&Package, &'a str)> {
+        let package = self.package_of(file)?;
+        Some((package, file.strip_prefix(&self.relative_dir(package))?.strip_prefix('/')?))
+    }
+
     /// Arguments that select the packages of the scope.
     ///
     /// Every scope shares its build with a plain `cargo test`, which enables every feature of the
@@ -191,8 +221,11 @@ impl Package {
     /// Whether users pick it as a dependency: it is neither a program nor described as internal.
     pub(crate) fn is_public_library(&self) -> bool {
         let is_program = self.targets.iter().any(|target| target.kind == ["bin"]);
-        let is_internal = self.description.as_ref().is_some_and(|it| it.starts_with("Internal"));
-        self.library().is_some() && !is_program && !is_internal
+        self.library().is_some() && !is_program && !self.is_internal()
+    }
+
+    pub(crate) fn is_internal(&self) -> bool {
+        self.description.as_ref().is_some_and(|it| it.starts_with("Internal"))
     }
 
     /// The source file of its library.
@@ -223,4 +256,20 @@ pub(crate) fn write(path: &Path, content: &[u8]) -> Result<(), String> {
     fs::create_dir_all(dir)
         .and_then(|()| fs::write(path, content))
         .map_err(|error| format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn file_belongs_to_the_innermost_package() {
+        let workspace = Workspace::load().unwrap();
+        let locate = |file| workspace.locate(file).map(|(it, path)| (it.name.as_str(), path));
+
+        assert_eq!(locate("crates/consistency/src/a.rs"), Some(("consistency", "src/a.rs")));
+        assert_eq!(locate("crates/consistency/parts/objects/a.md"), Some(("objects", "a.md")));
+        assert_eq!(locate("crates/concord-server/a.md"), Some(("concord-server", "a.md")));
+        assert_eq!(locate("crates/README.md"), None);
+    }
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use concord_testbed::sim::{Artefact, final_states, outline, replay_of};
+use concord_campaigns::sim::{Artefact, final_states, outline, replay_of};
 
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;

@@ -236,8 +236,7 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     for file in workspace.files()?.iter().filter(|file| file.ends_with(".rs")) {
         let path = workspace.root.join(file);
         if read(&path)?.lines().any(|line| line.trim_start().starts_with("#[ignore")) {
-            let owners = workspace.packages.iter().filter(|it| path.starts_with(it.dir()));
-            names.extend(owners.map(|package| package.name.as_str()));
+            names.extend(workspace.package_of(file).map(|package| package.name.as_str()));
         }
     }
     Ok(names)

@@ -22,7 +22,7 @@ const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator",
 const TESTS: [&str; 3] = ["--test=ledger", "--example=store", "--example=raft_tokio"];
 
 /// The files that recommend examples to a new user.
-const FIRST_TEXTS: [&str; 2] = ["README.md", "crates/concord-demo/src/main.rs"];
+const FIRST_TEXTS: [&str; 2] = ["README.md", "crates/concord/parts/concord-demo/src/main.rs"];
 
 const LIMIT: Duration = Duration::from_secs(300);
 

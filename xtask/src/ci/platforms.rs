@@ -189,7 +189,7 @@ pub(super) fn poll_selector(workspace: &Workspace) -> Findings {
 
 /// Builds the example as a standalone package, to avoid the dev-dependencies of `service`.
 fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
-    let service = workspace.package("service").ok_or("there is no package `service`")?;
+    let service = workspace.require("service")?;
     let readme = read(&service.dir().join("README.md"))?;
     let example = readme.split_once("```rust\n").and_then(|(_, rest)| rest.split("```").next());
     let example = example.ok_or("the README of `service` has no example")?;

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | the top level | only the entries of [`TOP_LEVEL`] and dotfiles |
 //! | a member | README and both licences; the workspace's lints; never published |
+//! | a crate | is `crates/NAME` if it is a public library, and `crates/OWNER/parts/NAME` if it is internal |
 //! | a library's `lib.rs` | only modules and re-exports; in the sans-IO layers, denies I/O and panics |
 //! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
 //! | every text | no machine path, registry host, banner or to-do marker; standard terms in Markdown and comments |
@@ -15,8 +16,6 @@
 mod examples;
 pub(super) mod links;
 mod terms;
-
-use std::path::Path;
 
 use super::layers;
 use crate::findings::Findings;
@@ -67,7 +66,7 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     let files = workspace.files()?;
     let mut violations = top_level(&files);
     for package in &workspace.packages {
-        violations.extend(member(&workspace.root, &files, package)?);
+        violations.extend(member(workspace, &files, package)?);
     }
 
     let mut texts = links::Texts::new();
@@ -76,7 +75,7 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
         // Fixtures may be binary; rules are about text.
         texts.insert(name.clone(), std::str::from_utf8(&bytes).unwrap_or_default().to_owned());
         if let Ok(text) = std::str::from_utf8(&bytes) {
-            let found = text_violations(name, text);
+            let found = text_violations(workspace, name, text);
             violations.extend(found.into_iter().map(|violation| format!("{name}: {violation}")));
             if let Some(dir) =
                 name.strip_suffix("README.md").filter(|name| name.starts_with("crates/"))
@@ -88,15 +87,15 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
         }
     }
 
-    violations.extend(links::check(&texts));
+    violations.extend(links::check(workspace, &texts));
     violations.extend(examples::check(workspace, &texts));
     violations.extend(top_readme(&read(&workspace.root.join("README.md")).unwrap_or_default()));
     Ok((files.len(), violations))
 }
 
 /// `#[path]` attributes that leave the crate of the file `name`.
-fn foreign_paths(name: &str, text: &str) -> Vec<String> {
-    let depth = name.strip_prefix("crates/").unwrap_or(name).matches('/').count().saturating_sub(1);
+fn foreign_paths(workspace: &Workspace, name: &str, text: &str) -> Vec<String> {
+    let depth = workspace.locate(name).map_or(0, |(_, path)| path.matches('/').count());
     // In an inline module, the path is resolved one directory deeper.
     let leaves = |line: &&str| {
         let inline = usize::from(line.starts_with(' '));
@@ -115,35 +114,51 @@ fn top_level(files: &[String]) -> Vec<String> {
         .collect()
 }
 
-fn member(root: &Path, files: &[String], package: &Package) -> Result<Vec<String>, String> {
-    let dir = package.dir().strip_prefix(root).unwrap_or(package.dir());
-    let path = |file: &str| dir.join(file).to_string_lossy().replace('\\', "/");
+fn member(
+    workspace: &Workspace,
+    files: &[String],
+    package: &Package,
+) -> Result<Vec<String>, String> {
+    let dir = workspace.relative_dir(package);
     let manifest = read(&package.manifest_path)?;
     let mut violations: Vec<String> = MEMBER_FILES
         .iter()
-        .map(|file| path(file))
+        .map(|file| format!("{dir}/{file}"))
         .filter(|path| !files.contains(path))
         .map(|path| format!("{path}: is missing"))
         .collect();
     violations.extend(manifest_violations(&manifest, package.publish.as_deref()));
+    violations.extend(misplacement(workspace, package).map(str::to_owned));
 
-    if dir.ends_with(&package.name) {
-        if dir.starts_with("crates")
-            && let Some(library) = package.library()
-        {
-            let source = read(library)?;
-            violations.extend(lib_rs_violations(&source));
-            if layers::layer(&package.name).is_some_and(|layer| layer < layers::ENVIRONMENTS_LAYER)
-            {
-                violations.extend(denied_lints(&source));
-            }
+    if dir.starts_with("crates/")
+        && let Some(library) = package.library()
+    {
+        let source = read(library)?;
+        violations.extend(lib_rs_violations(&source));
+        if layers::layer(&package.name).is_some_and(|layer| layer < layers::ENVIRONMENTS_LAYER) {
+            violations.extend(denied_lints(&source));
         }
-    } else {
-        violations.push("the directory must have the package's name".to_owned());
     }
 
     let named = |violation: String| format!("{}: {violation}", package.name);
     Ok(violations.into_iter().map(named).collect())
+}
+
+fn misplacement(workspace: &Workspace, package: &Package) -> Option<&'static str> {
+    let dir = workspace.relative_dir(package);
+    match dir.split('/').collect::<Vec<_>>()[..] {
+        [.., name] if name != package.name => Some("the directory must have the package's name"),
+        ["crates", _] if package.is_internal() => {
+            Some("an internal crate belongs in crates/OWNER/parts")
+        }
+        ["crates", _, _, ..] if package.is_public_library() => {
+            Some("a public library belongs directly in crates")
+        }
+        ["crates", owner, "parts", _] if workspace.package(owner).is_none() => {
+            Some("its owner is not a crate")
+        }
+        _ => None,
+    }
 }
 
 fn manifest_violations(manifest: &str, publish: Option<&[String]>) -> Vec<String> {
@@ -181,7 +196,7 @@ fn lib_rs_violations(source: &str) -> Vec<String> {
         .collect()
 }
 
-fn text_violations(name: &str, text: &str) -> Vec<String> {
+fn text_violations(workspace: &Workspace, name: &str, text: &str) -> Vec<String> {
     let mut violations = Vec::new();
     if name != "Cargo.lock" && !name.contains("LICENSE") {
         violations.extend(forbidden_words(text));
@@ -190,7 +205,7 @@ fn text_violations(name: &str, text: &str) -> Vec<String> {
     if name.ends_with(".rs") {
         violations.extend(module_header(text));
         violations.extend(length(text));
-        violations.extend(foreign_paths(name, text));
+        violations.extend(foreign_paths(workspace, name, text));
         violations.extend(missing_lint_reasons(text));
     }
     violations
@@ -282,6 +297,8 @@ fn top_readme(readme: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use super::*;
 
     fn strings(names: &[&str]) -> Vec<String> {
@@ -290,10 +307,29 @@ mod tests {
 
     #[test]
     fn path_attribute_leaving_crate_is_rejected() {
-        let count = |path| {
-            foreign_paths("crates/a/tests/long/main.rs", &format!("#[path = \"{path}\"]")).len()
+        let workspace = Workspace::load().unwrap();
+        for dir in ["crates/kv", "crates/consistency/parts/objects"] {
+            let file = format!("{dir}/tests/long/main.rs");
+            let count =
+                |path| foreign_paths(&workspace, &file, &format!("#[path = \"{path}\"]")).len();
+            assert_eq!([count("../../src/a.rs"), count("../../../b/tests/a.rs")], [0, 1], "{dir}");
+        }
+    }
+
+    #[test]
+    fn misplaced_crate_is_rejected() {
+        let workspace = Workspace::load().unwrap();
+        let is_accepted = |name: &str, parent: &str| {
+            let mut package = workspace.require(name).unwrap().clone();
+            package.manifest_path = workspace.root.join(format!("{parent}/{name}/Cargo.toml"));
+            misplacement(&workspace, &package).is_none()
         };
-        assert_eq!([count("../../src/a.rs"), count("../../../b/tests/a.rs")], [0, 1]);
+
+        assert!(is_accepted("clocks", "crates"));
+        assert!(!is_accepted("clocks", "crates/consistency/parts"));
+        assert!(is_accepted("objects", "crates/consistency/parts"));
+        assert!(!is_accepted("objects", "crates"));
+        assert!(!is_accepted("objects", "crates/checkers/parts"));
     }
 
     #[test]
@@ -316,9 +352,9 @@ mod tests {
             targets: Vec::new(),
             publish: Some(Vec::new()),
         };
-        let root = dir.parent().unwrap();
+        let workspace = Workspace::load().unwrap();
         let complete: Vec<_> = MEMBER_FILES.iter().map(|file| format!("xtask/{file}")).collect();
-        let found = |files: &[String], name| member(root, files, &package(name)).unwrap();
+        let found = |files: &[String], name| member(&workspace, files, &package(name)).unwrap();
 
         assert_eq!(found(&complete, "xtask"), Vec::<String>::new());
         assert_eq!(found(&complete[1..], "xtask"), ["xtask: xtask/LICENSE-APACHE: is missing"]);

@@ -61,7 +61,7 @@ pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> 
     let mut command = workspace.cargo(&["metadata", "--format-version", "1"]);
     command.args(["--filter-platform", host]);
     command.arg("--manifest-path");
-    command.arg(workspace.root.join("crates/concord/Cargo.toml"));
+    command.arg(&workspace.require("concord")?.manifest_path);
     let (status, json) = shell::stdout(command)?;
     if !status.success() {
         return Err(format!("`cargo metadata` exited with {status}"));

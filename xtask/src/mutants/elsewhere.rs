@@ -19,9 +19,9 @@ pub(crate) fn tests_elsewhere(
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
-    let own = mutants.iter().filter(|mutant| {
-        mutant.edits.iter().any(|edit| workspace.root.join(&edit.file).starts_with(package.dir()))
-    });
+    let own = mutants
+        .iter()
+        .filter(|mutant| mutant.edits.iter().any(|edit| workspace.is_file_of(package, &edit.file)));
 
     let mut filters = BTreeMap::<Vec<&str>, BTreeSet<&str>>::new();
     let tests = own.filter_map(|mutant| mutant.killed_by.as_ref());

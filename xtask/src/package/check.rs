@@ -89,10 +89,20 @@ fn fill_registry(generated: &Generated, registry: &Path) -> Result<(), String> {
         shell::check(unpack)?;
 
         let unpacked = registry.join(format!("{name}-{}", generated.version));
-        for required in ["README.md", "LICENSE-APACHE", "LICENSE-MIT"] {
-            read(&unpacked.join(required))?;
-        }
+        check_contents(&unpacked)?;
         write(&unpacked.join(".cargo-checksum.json"), br#"{"files":{}}"#)?;
+    }
+    Ok(())
+}
+
+fn check_contents(unpacked: &Path) -> Result<(), String> {
+    for required in ["README.md", "LICENSE-APACHE", "LICENSE-MIT"] {
+        read(&unpacked.join(required))?;
+    }
+
+    let parts = unpacked.join("parts");
+    if parts.exists() {
+        return Err(format!("{}: a part must be in its own package only", parts.display()));
     }
     Ok(())
 }
@@ -109,4 +119,17 @@ fn create_user(users: &Path, name: &str, libraries: &[&str], version: &str) -> R
     }
     write(&users.join(name).join("Cargo.toml"), manifest.as_bytes())?;
     write(&users.join(name).join("src/lib.rs"), source.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn package_that_contains_a_part_is_rejected() {
+        let workspace = Workspace::load().unwrap();
+        let check = |name| check_contents(workspace.require(name).unwrap().dir());
+        assert_eq!(check("objects"), Ok(()));
+        assert!(check("consistency").unwrap_err().contains("its own package only"));
+    }
 }

@@ -17,7 +17,6 @@ pub(super) fn of_workspace(
     manifest.remove("profile");
     let workspace = table(&mut manifest, "workspace")?;
     workspace.remove("default-members");
-    workspace.insert("members".into(), vec!["crates/*"].into());
 
     let package = table(workspace, "package")?;
     let version = package
@@ -31,12 +30,17 @@ pub(super) fn of_workspace(
     // The keys stay, because the sources and the features use them. Versions are exact, because
     // the libraries use each other's hidden items.
     let dependencies = table(workspace, "dependencies")?;
+    let mut members = Vec::new();
     for library in libraries {
         let dependency = table(dependencies, library)?;
+        members.extend(dependency.get("path").cloned());
         dependency.insert("package".into(), prefixed(library).into());
         dependency.insert("version".into(), format!("={version}").into());
         dependency.extend(args.registry.clone().map(|name| ("registry".into(), name.into())));
     }
+
+    // A pattern would also match the directory of an owner of which only a part is packaged.
+    workspace.insert("members".into(), members.into());
     Ok((manifest.to_string(), version))
 }
 
@@ -126,5 +130,13 @@ mod tests {
             fields.map(|field| workspace["dependencies"]["clocks"][field].as_str().unwrap());
         assert_eq!(values, ["concord-clocks", &format!("={version}"), "company"]);
         assert_eq!(workspace["package"]["publish"], vec!["company"].into());
+    }
+
+    #[test]
+    fn part_is_a_member_without_its_owner() {
+        let original = include_str!("../../../Cargo.toml");
+        let (text, _) = of_workspace(original, &["objects"], &Args::default()).unwrap();
+        let members = &parse(&text).unwrap()["workspace"]["members"];
+        assert_eq!(*members, vec!["crates/consistency/parts/objects"].into());
     }
 }

@@ -16,8 +16,8 @@ pub(super) struct Provenance {
 }
 
 impl Provenance {
-    /// Examines these libraries, and the files of the workspace that their packages inherit.
-    pub(super) fn of(root: &Path, libraries: &[&str]) -> Result<Self, String> {
+    /// Examines the files for which `is_input` holds.
+    pub(super) fn of(root: &Path, is_input: impl Fn(&str) -> bool) -> Result<Self, String> {
         // A working copy without the program `git` is an error, because it may be dirty.
         if !root.join(".git").exists() {
             return Ok(Self::default());
@@ -28,8 +28,7 @@ impl Provenance {
 
         // The options override the user's configuration, which may hide untracked files.
         let mut command = git(root, &["status", "--porcelain", "-z", "--untracked-files=all"]);
-        command.args(["--no-renames", "--", "Cargo.toml", "Cargo.lock"]);
-        command.args(libraries.iter().map(|library| format!("crates/{library}")));
+        command.arg("--no-renames");
         let (status, entries) = shell::stdout(command)?;
         if !status.success() {
             return Err("git status failed".to_owned());
@@ -37,7 +36,7 @@ impl Provenance {
 
         // An entry has two status letters, a space and the path.
         let paths = entries.split_terminator('\0').map(|entry| entry[3..].to_owned());
-        Ok(Self { commit, dirty_files: paths.collect() })
+        Ok(Self { commit, dirty_files: paths.filter(|path| is_input(path)).collect() })
     }
 
     pub(super) const fn is_dirty(&self) -> bool {
@@ -80,7 +79,7 @@ mod tests {
         for name in ["Cargo.toml", "crates/a/edited", "crates/a/moved", "crates/ab/other"] {
             write(&root.join(name), name.as_bytes()).unwrap();
         }
-        let examine = || Provenance::of(&root, &["a"]).unwrap();
+        let examine = || Provenance::of(&root, |file| !file.starts_with("crates/ab/")).unwrap();
         assert!(examine().commit.is_none() && !examine().is_dirty(), "a source archive");
 
         if !shell::succeeds(git(&root, &["init"])) {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use concord_testbed::sim::{Faults, Scenario, Situations, Tally};
+use concord_campaigns::sim::{Faults, Scenario, Situations, Tally};
 use consistency::history::write_json_lines;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use rayon::prelude::*;

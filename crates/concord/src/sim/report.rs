@@ -13,7 +13,7 @@ mod json;
 mod replay;
 mod text;
 
-use concord_testbed::sim::Scenario;
+use concord_campaigns::sim::Scenario;
 use consistency::verdict::Consistency;
 use simulator::{Fault, FaultSet};
 

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use concord_testbed::sim::{Scenario, hash_text};
+use concord_campaigns::sim::{Scenario, hash_text};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Tape};
 
@@ -126,7 +126,7 @@ pub(crate) mod as_text {
 
 #[cfg(test)]
 mod tests {
-    use concord_testbed::sim::{Faults, Protocol};
+    use concord_campaigns::sim::{Faults, Protocol};
 
     use super::*;
     use crate::sim::campaign;

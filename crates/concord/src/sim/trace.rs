@@ -4,7 +4,7 @@
 //! command prints.
 
 use concord_models::explore::wrap;
-use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
+use concord_campaigns::sim::{Drawn, Lesson, Scenario, SeedRun};
 use simulator::Tape;
 use simulator::diagram::space_time::SpaceTime;
 

@@ -5,9 +5,9 @@ use testkit::Random;
 
 use crate::common::{RunOutput, concord, temp_dir};
 
-const FIGURE_7: &str = include_str!("../../../concord-models/scripts/figure-7.txt");
-const FIGURE_8: &str = include_str!("../../../concord-models/scripts/figure-8.txt");
-const LEADER_CRASH: &str = include_str!("../../../concord-models/scripts/leader-crash.txt");
+const FIGURE_7: &str = include_str!("../../examples/scripts/figure-7.txt");
+const FIGURE_8: &str = include_str!("../../examples/scripts/figure-8.txt");
+const LEADER_CRASH: &str = include_str!("../../examples/scripts/leader-crash.txt");
 
 fn run(script: impl AsRef<[u8]>, flags: &[&str]) -> RunOutput {
     let dir = temp_dir("script");

@@ -21,7 +21,7 @@ fn main() {
         (0..Format::every().count())
             .for_each(|format| add("histories", &[&[format as u8], history]));
     }
-    for text in files("concord-models/scripts", "").iter().chain(&exercises) {
+    for text in files("concord/examples/scripts", "").iter().chain(&exercises) {
         add("exercises", &[text]);
     }
     files("concord/examples/plans", "").iter().for_each(|plan| add("plans", &[plan]));

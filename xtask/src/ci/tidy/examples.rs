@@ -45,36 +45,44 @@ pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
     let mut failures = Vec::new();
     for library in LIBRARIES {
         match workspace.package(library) {
-            Some(package) => failures.extend(check_library(package, texts)),
+            Some(package) => failures.extend(check_library(workspace, package, texts)),
             None => failures.push(format!("{}: there is no library {library}", file!())),
         }
     }
     failures
 }
 
-fn check_library(package: &Package, texts: &Texts) -> Vec<String> {
-    let readme = texts.get(&format!("crates/{}/README.md", package.name));
+fn check_library(workspace: &Workspace, package: &Package, texts: &Texts) -> Vec<String> {
+    let readme = texts.get(&format!("{}/README.md", workspace.relative_dir(package)));
     let readme = readme.map_or("", String::as_str);
     let dependencies = package.dependencies.iter().map(|dependency| dependency.name.as_str());
     let uninstalled: BTreeSet<_> = dependencies.filter(|name| !installs(readme, name)).collect();
 
-    let mut failures = check_crate(&package.name, texts, &uninstalled);
+    let mut failures = check_crate(workspace, package, texts, &uninstalled);
 
     // The examples of an internal part appear on its owner's pages. A hidden line in each gives the
     // part its owner's name, so the part may mention itself.
     let prefix = format!("{}-", package.name);
-    for part in uninstalled.iter().filter(|name| name.starts_with(&prefix)) {
-        let others = uninstalled.iter().copied().filter(|name| name != part).collect();
-        failures.extend(check_crate(part, texts, &others));
+    let parts = uninstalled.iter().filter(|name| name.starts_with(&prefix));
+    for part in parts.filter_map(|name| workspace.package(name)) {
+        let others = uninstalled.iter().copied().filter(|name| *name != part.name).collect();
+        failures.extend(check_crate(workspace, part, texts, &others));
     }
     failures
 }
 
-fn check_crate(name: &str, texts: &Texts, uninstalled: &BTreeSet<&str>) -> Vec<String> {
-    let dir = format!("crates/{name}/");
+fn check_crate(
+    workspace: &Workspace,
+    package: &Package,
+    texts: &Texts,
+    uninstalled: &BTreeSet<&str>,
+) -> Vec<String> {
+    let dir = format!("{}/", workspace.relative_dir(package));
     let mut failures = Vec::new();
     for (file, text) in texts {
-        if let Some(path) = file.strip_prefix(&dir) {
+        if let Some(path) = file.strip_prefix(&dir)
+            && workspace.is_file_of(package, file)
+        {
             let found = violations(path, text, uninstalled);
             failures.extend(found.into_iter().map(|violation| format!("{file}: {violation}")));
         }
@@ -258,12 +266,17 @@ mod tests {
     fn library_and_its_internal_parts_are_checked() {
         let example = "/// ```\n/// # use consistency_history as consistency;\n\
                        /// use objects::Value;\n/// ```";
-        let file = |name| (format!("crates/{name}/src/a.rs"), example.to_owned());
+        let workspace = Workspace::load().unwrap();
+        let file = |name| {
+            let dir = workspace.relative_dir(workspace.require(name).unwrap());
+            (format!("{dir}/src/a.rs"), example.to_owned())
+        };
         let texts = ["cap-model", "consistency-history", "diagram"].map(file).into();
 
-        let failures = check(&Workspace::load().unwrap(), &texts);
-        let crates: Vec<_> = failures.iter().filter_map(|it| it.split('/').nth(1)).collect();
-        assert_eq!(crates, ["cap-model", "consistency-history"]);
+        let failures = check(&workspace, &texts);
+        let packages = failures.iter().filter_map(|failure| workspace.package_of(failure));
+        let names: Vec<_> = packages.map(|package| &package.name).collect();
+        assert_eq!(names, ["cap-model", "consistency-history"]);
     }
 
     #[test]

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::terms::prose;
+use crate::workspace::Workspace;
 
 /// The text of each file by its path from the root. Binary files are empty.
 pub(super) type Texts = BTreeMap<String, String>;
@@ -19,10 +20,10 @@ struct Link<'a> {
     target: &'a str,
 }
 
-pub(super) fn check(texts: &Texts) -> Vec<String> {
+pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
     let mut failures = Vec::new();
     for (name, text) in texts.iter().filter(|(name, _)| name.ends_with(".md")) {
-        let includers = includers(name, texts);
+        let includers = includers(workspace, name, texts);
         let lines: Vec<_> = prose(text.lines().enumerate()).collect();
         for link in lines.iter().flat_map(|(line, text)| links(*line, text)) {
             let in_rustdoc = || includers.iter().find_map(|it| in_rustdoc(&link, it, texts));
@@ -73,10 +74,15 @@ fn in_rustdoc(link: &Link<'_>, includer: &str, texts: &Texts) -> Option<&'static
         .then_some("is broken in rustdoc: use a reference link that the Rust file defines first")
 }
 
-/// The Rust files that include a page as documentation.
-fn includers<'a>(page: &str, texts: &'a Texts) -> Vec<&'a str> {
-    let owner = page.split('/').take(2).collect::<Vec<_>>().join("/") + "/src/";
-    let sources = texts.keys().filter(|name| name.starts_with(&owner) && name.ends_with(".rs"));
+/// The Rust files of a page's crate that include it as documentation. The tools outside `crates`
+/// have no rustdoc for users.
+fn includers<'a>(workspace: &Workspace, page: &str, texts: &'a Texts) -> Vec<&'a str> {
+    let Some(package) = workspace.package_of(page).filter(|_| page.starts_with("crates/")) else {
+        return Vec::new();
+    };
+
+    let dir = format!("{}/src/", workspace.relative_dir(package));
+    let sources = texts.keys().filter(|name| name.starts_with(&dir) && name.ends_with(".rs"));
     let includes = |name: &&String| included(name, texts).any(|path| path == page);
     sources.filter(includes).map(String::as_str).collect()
 }
@@ -116,12 +122,17 @@ mod tests {
 
     fn failures(readme: &str, library: &str) -> Vec<String> {
         let files = [
-            ("crates/a/README.md", readme),
-            ("crates/a/docs/guide.md", "# Guide\n## The `Log`, in short\n"),
-            ("crates/a/src/lib.rs", library),
+            ("crates/kv/README.md", readme),
+            ("crates/kv/docs/guide.md", "# Guide\n## The `Log`, in short\n"),
+            ("crates/kv/src/lib.rs", library),
             ("crates/b/README.md", "# B\n"),
         ];
-        check(&files.map(|(name, text)| (name.to_owned(), text.to_owned())).into())
+        check_files(&files)
+    }
+
+    fn check_files(files: &[(&str, &str)]) -> Vec<String> {
+        let texts = files.iter().map(|(name, text)| (name.to_string(), text.to_string()));
+        check(&Workspace::load().unwrap(), &texts.collect())
     }
 
     #[test]
@@ -131,8 +142,8 @@ mod tests {
         assert_eq!(
             failures("[x](docs/gide.md)\n\n[y]: ../b#c\n[z](https://example.org/a)", ""),
             [
-                "crates/a/README.md: line 1: docs/gide.md does not exist",
-                "crates/a/README.md: line 3: ../b#c has no such heading"
+                "crates/kv/README.md: line 1: docs/gide.md does not exist",
+                "crates/kv/README.md: line 3: ../b#c has no such heading"
             ]
         );
     }
@@ -144,5 +155,18 @@ mod tests {
         assert_eq!(failures("[guide]: docs/guide.md", &overridden), Vec::<String>::new());
         assert_eq!(failures("[guide]: docs/guide.md", include).len(), 1);
         assert_eq!(failures("[guide](docs/guide.md)", &overridden).len(), 1);
+    }
+
+    #[test]
+    fn rustdoc_links_of_nested_crate_are_checked() {
+        let failures = check_files(&[
+            ("crates/consistency/parts/objects/README.md", "[source](src/lib.rs)"),
+            (
+                "crates/consistency/parts/objects/src/lib.rs",
+                "#![doc = include_str!(\"../README.md\")]",
+            ),
+        ]);
+        assert_eq!(failures.len(), 1);
+        assert!(failures[0].contains("is broken in rustdoc"), "{failures:?}");
     }
 }

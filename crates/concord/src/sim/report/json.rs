@@ -1,6 +1,6 @@
 //! JSON output of a simulation campaign: one object for each protocol.
 
-use concord_testbed::sim::hash_text;
+use concord_campaigns::sim::hash_text;
 use consistency::verdict::Consistency;
 use serde_json::{Value, json};
 

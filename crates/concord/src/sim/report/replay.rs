@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use concord_testbed::sim::Artefact;
+use concord_campaigns::sim::Artefact;
 
 use super::Report;
 use crate::exit::BadInput;

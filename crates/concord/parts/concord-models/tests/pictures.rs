@@ -20,7 +20,7 @@ fn check_files(crate_name: &str, stem: &str, svg: &str) {
     assert!(svg.len() < 12 << 10, "{} bytes", svg.len());
     let link = format!("[{stem}]: data:image/svg+xml;base64,{}\n", base64(svg.as_bytes()));
 
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(crate_name).join("docs");
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(crate_name).join("docs");
     for (extension, text) in [("svg", svg), ("rustdoc", &link)] {
         expect_file![docs.join(stem).with_extension(extension)].assert_eq(text);
     }
@@ -72,6 +72,6 @@ fn siblings_picture_is_up_to_date() {
 /// The simulator's own test `guide` draws this picture.
 #[test]
 fn stale_read_link_is_up_to_date() {
-    let svg = Path::new(env!("CARGO_MANIFEST_DIR")).join("../simulator/docs/stale-read.svg");
+    let svg = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../simulator/docs/stale-read.svg");
     check_files("simulator", "stale-read", &std::fs::read_to_string(svg).unwrap());
 }

@@ -1,7 +1,7 @@
 //! Simulated life cycles of the server in which an outdated data directory returns.
 
 fn holds(sequence: &str) {
-    let enumeration = concord_testbed::sim::enumerate(sequence).unwrap();
+    let enumeration = concord_campaigns::sim::enumerate(sequence).unwrap();
     assert!(enumeration.holds(), "{enumeration}");
     assert!(!enumeration.to_string().contains("undetectable"), "{enumeration}");
 }
@@ -17,7 +17,7 @@ fn rejected_recovery_stays_out() {
     for naming in ["by-name", "by-id"] {
         let steps = "recover:1,stop:1,start:2,start:3,start:1,stop:3,write:1,start:3";
         let sequence = format!("{naming},3+0,stated,{steps}");
-        let enumeration = concord_testbed::sim::enumerate(&sequence).unwrap();
+        let enumeration = concord_campaigns::sim::enumerate(&sequence).unwrap();
         assert!(enumeration.holds(), "{enumeration}");
 
         let timeline = enumeration.to_string();

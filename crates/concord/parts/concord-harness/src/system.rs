@@ -34,7 +34,7 @@ const PROGRESS: Duration = Duration::from_secs(30);
 /// A run that exceeds this number of events is aborted with an unknown verdict.
 const EVENTS_MAX: u64 = 20_000_000;
 
-/// A protocol as `concord sim` runs it. The implementations are in `concord-testbed`.
+/// A protocol as `concord sim` runs it. The implementations are in `concord-campaigns`.
 pub trait System {
     /// The state machine that runs on every node.
     type Process: Simulated

@@ -50,7 +50,7 @@ pub(super) fn run(
 ///
 /// Returns an error if `selection` matches no sequence.
 pub fn enumerate(selection: &str) -> Result<Enumeration, BadSelection> {
-    Enumeration::run(selection, "cargo run -p concord-testbed --example sequences --", &install)
+    Enumeration::run(selection, "cargo run -p concord-campaigns --example sequences --", &install)
 }
 
 fn install(plan: Plan) -> Simulation {

@@ -1,4 +1,4 @@
-//! The error type of this crate, `concord-harness` and `concord-testbed`.
+//! The error type of this crate, `concord-harness` and `concord-campaigns`.
 
 use std::fmt::Display;
 

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 fn main() -> ExitCode {
     let selection = std::env::args().nth(1);
-    match concord_testbed::sim::enumerate(selection.as_deref().unwrap_or("running:1:1/23")) {
+    match concord_campaigns::sim::enumerate(selection.as_deref().unwrap_or("running:1:1/23")) {
         Ok(enumeration) => {
             println!("{enumeration}");
             ExitCode::from(u8::from(!enumeration.holds()))
