@@ -14,7 +14,7 @@ mod ours;
 #[cfg(feature = "consensus")]
 mod raft_rs;
 
-use transport::testing::{Links, graphs_with_a_hub};
+use testkit::graphs::{Graph, graphs_with_a_hub};
 
 use crate::Error;
 
@@ -63,7 +63,7 @@ struct History {
     crashes: bool,
 }
 
-fn histories(nodes: u32, graph: Links) -> Vec<History> {
+fn histories(nodes: u32, graph: Graph) -> Vec<History> {
     // With five nodes, trying all histories would take hours, so at most one node lags.
     let lagging_max = if nodes > 4 { 1 } else { nodes };
     let mut histories = Vec::new();
@@ -84,7 +84,7 @@ fn histories(nodes: u32, graph: Links) -> Vec<History> {
 
 /// Returns the ticks from the link failures to the first commit of a new command, or `None` on
 /// timeout.
-fn run<N: Net>(nodes: u32, graph: Links, history: &History) -> Result<Option<u32>, Error> {
+fn run<N: Net>(nodes: u32, graph: Graph, history: &History) -> Result<Option<u32>, Error> {
     let mut net = N::new(nodes)?;
     let mut links = Connectivity::default();
     let mut leader = None;
@@ -150,7 +150,7 @@ pub struct Survival {
 fn try_all<N: Net>(nodes: u32) -> Result<Survival, Error> {
     // With five nodes, sample a tenth of the 6,243 graphs.
     let every = if nodes > 4 { 10 } else { 1 };
-    let graphs: Vec<Links> = graphs_with_a_hub(nodes).into_iter().step_by(every).collect();
+    let graphs: Vec<Graph> = graphs_with_a_hub(nodes).into_iter().step_by(every).collect();
 
     let (mut survived, mut times) = (0, Vec::new());
     'graphs: for &graph in &graphs {

@@ -469,18 +469,3 @@ fn monitor_receives_callbacks_in_order() -> TestResult {
     assert_eq!(cluster.monitor.0, lines);
     Ok(())
 }
-
-/// Raft's tests of partial partitions would pass vacuously without these graphs.
-#[test]
-#[cfg(feature = "std")]
-fn graphs_with_hub_are_listed_up_to_isomorphism() {
-    // Of the 13 connected digraphs on three nodes, 8 have a two-way link (Holland and Leinhardt's
-    // triad census: 111D, 111U, 201, 120D, 120U, 120C, 210 and 300).
-    let graphs = transport::testing::graphs_with_a_hub(3);
-    let mut broken: Vec<usize> = graphs.iter().map(|graph| graph.broken().count()).collect();
-    broken.sort_unstable();
-    assert_eq!(broken, [0, 1, 2, 2, 2, 2, 3, 3]);
-
-    let survives = |node| graphs.iter().filter(|graph| graph.has_hub(Some(node))).count();
-    assert_eq!((1..=3).map(survives).sum::<usize>(), 12, "one for each two-way link");
-}

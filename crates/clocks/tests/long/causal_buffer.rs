@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use crate::broadcast::{SentMessage, below, broadcast, check_next, listener};
 use clocks::broadcast::{CausalBuffer, Receipt};
 use quickcheck::Gen;
-use transport::testing::times;
+use testkit::times;
 
 /// Checks `CausalBuffer::missing` against the causal histories of the buffered messages.
 fn check_missing(

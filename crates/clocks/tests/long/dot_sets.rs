@@ -7,7 +7,7 @@ use clocks::dots::{DotContext, DotSet};
 use clocks::{Causality, ClockError, Dot, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
-use transport::testing::times;
+use testkit::times;
 
 const SEEDS: u64 = 3_000;
 

@@ -6,7 +6,7 @@ use clocks::wire::{Reader, Wire, WireActor, write_count, write_u64};
 use clocks::{Actor, ClockError, Defect, Dot, VectorClock, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
-use transport::testing::times;
+use testkit::times;
 
 const SEEDS: u64 = 2_000;
 

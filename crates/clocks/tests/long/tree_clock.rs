@@ -6,7 +6,7 @@ use clocks::VectorClock;
 use clocks::specialized::TreeClock;
 use quickcheck::{Arbitrary, Gen};
 
-use transport::testing::times;
+use testkit::times;
 
 fn below(rng: &mut Gen, bound: usize) -> usize {
     usize::arbitrary(rng) % bound

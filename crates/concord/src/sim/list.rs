@@ -1,7 +1,7 @@
 //! `concord sim --list`: each protocol with its guarantees and checks.
 
-use concord_models::explore::hanging;
 use concord_campaigns::sim::Protocol;
+use concord_models::explore::hanging;
 
 use crate::say::say;
 

@@ -2,8 +2,8 @@
 //!
 //! Without `--verbose`, a default campaign that holds fits a terminal of 80 by 24 characters.
 
-use concord_models::explore::{hanging, weaknesses, wrap};
 use concord_campaigns::sim::{Protocol, Scenario};
+use concord_models::explore::{hanging, weaknesses, wrap};
 use simulator::FaultSet;
 
 use super::report::{Report, print_verbose_header};

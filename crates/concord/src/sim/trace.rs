@@ -3,8 +3,8 @@
 //! The report opens at the first election, or at the stale read of the eventual store that the
 //! command prints.
 
-use concord_models::explore::wrap;
 use concord_campaigns::sim::{Drawn, Lesson, Scenario, SeedRun};
+use concord_models::explore::wrap;
 use simulator::Tape;
 use simulator::diagram::space_time::SpaceTime;
 

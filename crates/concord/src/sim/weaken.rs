@@ -1,7 +1,7 @@
 //! Bug injection (`--weaken`): the bugs of `concord explore`, in a simulation campaign.
 
-use concord_models::explore::{System, weaknesses, wrap};
 use concord_campaigns::sim::Protocol;
+use concord_models::explore::{System, weaknesses, wrap};
 
 use crate::exit::BadInput;
 use crate::say::say;

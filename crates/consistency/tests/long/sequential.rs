@@ -17,7 +17,7 @@ use quickcheck::Gen;
 
 use crate::common::{RandomModel, below, is_linearizable, random_history};
 use definition::compare_with_oracle;
-use transport::testing::times;
+use testkit::times;
 
 /// Assigns the operations to processes without overlap. An indeterminate operation frees its
 /// process at once.

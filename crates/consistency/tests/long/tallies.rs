@@ -9,7 +9,7 @@ use consistency::linearizable::replay;
 use consistency::model::Counter;
 use consistency::{Limits, Model, Verdict, check_linearizable};
 
-use transport::testing::times;
+use testkit::times;
 
 #[test]
 fn counters_and_banks_match_general_search() {

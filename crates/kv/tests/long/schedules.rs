@@ -12,7 +12,7 @@ use transport::environment::Choose;
 use transport::{Bytes, Input, NodeId, RequestId};
 
 use crate::harness::{Harness, append, get};
-use transport::testing::times;
+use testkit::times;
 
 /// A fault to inject, or its repair.
 #[derive(Clone, Copy, Debug)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 use paxos_core::invariants::{InvariantChecker, one_value_a_ballot};
 use paxos_core::{Config, Paxos, Request};
 use testkit::network::Network;
+use testkit::times;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
 use transport::environment::Choose;
-use transport::testing::times;
 use transport::{Bytes, NodeId, RequestId};
 
 use crate::common::majority;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use crate::common::{Net, ballot, majority};
 use paxos_core::{Config, Message};
 use quorum::QuorumSystem;
+use testkit::times;
 use transport::NodeId;
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
-use transport::testing::times;
 
 /// Sets short timeouts and low limits, so that schedules reach every limit.
 fn tight_config(config: Config, seed: u64) -> Config {

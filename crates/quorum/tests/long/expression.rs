@@ -3,7 +3,7 @@
 use crate::common::{bits, expression, for_each_expression, quorums};
 use quickcheck::{Arbitrary, Gen};
 use quorum::{Expression, QuorumError, QuorumSystem, Side};
-use transport::testing::times;
+use testkit::times;
 
 const NODES: u32 = 10;
 

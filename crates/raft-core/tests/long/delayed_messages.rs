@@ -4,9 +4,9 @@
 
 use crate::common::{Net, records};
 use raft_core::{Message, Role};
+use testkit::times;
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
-use transport::testing::times;
 
 /// Undelivered messages with entries: appends and catch-up responses.
 type Delayed = Vec<Envelope<Message<u64>>>;

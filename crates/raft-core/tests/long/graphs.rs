@@ -8,8 +8,8 @@
 use std::time::Duration;
 
 use raft_core::{Config, Event, Outcome, Raft, Request, Role};
+use testkit::graphs::{Graph, graphs_with_a_hub};
 use transport::cluster::Cluster;
-use transport::testing::{Links, graphs_with_a_hub};
 use transport::{NodeId, RequestId};
 
 /// Ten election timeouts.
@@ -21,7 +21,7 @@ struct Scenario {
     crashes: bool,
 }
 
-fn scenarios(nodes: u32, graph: Links) -> impl Iterator<Item = Scenario> {
+fn scenarios(nodes: u32, graph: Graph) -> impl Iterator<Item = Scenario> {
     (1..=nodes).flat_map(move |leader| {
         let others: Vec<u32> = (1..=nodes).filter(|&node| node != leader).collect();
         (0..1_u32 << others.len()).flat_map(move |choice| {
@@ -61,7 +61,7 @@ impl Run {
 }
 
 /// The time from the link failures to the first commit of a new proposal.
-fn time_to_commit_ms(nodes: u32, graph: Links, scenario: &Scenario) -> Option<u64> {
+fn time_to_commit_ms(nodes: u32, graph: Graph, scenario: &Scenario) -> Option<u64> {
     let ids = || (1..=nodes).map(NodeId);
     let cluster = Cluster::new(ids(), |id| Config::new(id, ids()).unwrap()).start().unwrap();
     let mut run = Run { cluster, proposed: 0 };

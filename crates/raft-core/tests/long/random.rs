@@ -15,10 +15,10 @@ use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, QuickCheck, TestResult};
 use quorum::QuorumSystem;
 use raft_core::{Config, Index, Message, Role};
+use testkit::times;
 use transport::NodeId;
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
-use transport::testing::times;
 
 /// One step of a schedule. Node and message numbers are taken modulo the current counts.
 #[derive(Clone, Copy, Debug)]

@@ -120,7 +120,7 @@ impl Observer<Node> for VersionObserver {
 
 #[test]
 fn lease_is_safe_and_live_under_skew() {
-    let seeds = transport::testing::times(60);
+    let seeds = testkit::times(60);
     let mut leases = 0;
     for seed in 0..seeds {
         let faults = FaultSet::all();

@@ -267,7 +267,7 @@ fn check_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
 #[test]
 fn lists_are_linearizable_under_all_faults() {
     let mut snapshots = Snapshots::default();
-    let seeds = transport::testing::times(SEEDS);
+    let seeds = testkit::times(SEEDS);
     let completed = (0..seeds).map(|seed| check_seed(seed, &mut snapshots));
     let completed: usize = completed.sum();
     assert!(completed as u64 > 100 * seeds, "only {completed} operations completed");

@@ -211,7 +211,7 @@ impl Observer<Node> for RemainingElements {
 
 #[test]
 fn pops_neither_lose_nor_duplicate_elements() {
-    let seeds = transport::testing::times(100);
+    let seeds = testkit::times(100);
     let (mut popped, mut timeouts, mut abandoned) = (0, 0, 0);
     for seed in 0..seeds {
         let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), FaultSet::all(), CHAOS_NS);

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::store::{REFUSED, Store};
-use transport::testing::times;
+use testkit::times;
 
 #[test]
 fn random_scripts_are_deterministic_across_restarts() {

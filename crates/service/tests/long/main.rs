@@ -12,8 +12,7 @@ const SEEDS: u64 = 500;
 
 /// Runs a campaign, and checks the coverage that applies to both kinds of state.
 fn run(state: State) -> Vec<Report> {
-    let reports =
-        campaigns::run(state, Options::default(), 0..transport::testing::times(SEEDS)).unwrap();
+    let reports = campaigns::run(state, Options::default(), 0..testkit::times(SEEDS)).unwrap();
     for report in &reports {
         let counts = [report.snapshots_loaded, report.membership_changes, report.timers_fired];
         assert!(!counts.contains(&0), "{report}");

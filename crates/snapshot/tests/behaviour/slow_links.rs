@@ -8,9 +8,9 @@ use std::time::Duration;
 use snapshot::fifo::{Fifo, FifoConfig, Frame, FrameBody};
 use testkit::links::{Links, Shape, Sharing};
 use testkit::network::Network;
+use testkit::times;
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
-use transport::testing::times;
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
 const SOURCE: NodeId = NodeId(0);

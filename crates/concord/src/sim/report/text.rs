@@ -1,7 +1,7 @@
 //! Text output of a simulation campaign: the verbose table, the counters and the findings.
 
-use concord_models::explore::hanging;
 use concord_campaigns::sim::hash_text;
+use concord_models::explore::hanging;
 use simulator::FaultSet;
 
 use super::Report;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::campaign::{LISTS, campaign};
 use crate::isolation::histories::Shape;
-use transport::testing::times;
+use testkit::times;
 
 #[test]
 fn random_explanations_are_valid() {

@@ -7,7 +7,7 @@ use quickcheck::Gen;
 
 use super::definition::Facts;
 use super::notation::{LEVELS, Op, cas, check_ops, failed, history, keep_only, r, timed_out, w};
-use transport::testing::times;
+use testkit::times;
 
 /// Compares the verdict of each level with its definition. Returns the levels that hold.
 fn agree(ops: &[Op], levels: &[Consistency]) -> Vec<Consistency> {

@@ -8,7 +8,7 @@ use quickcheck::Gen;
 use super::definition::Facts;
 use super::notation::{Op, check_ops, history, keep_only, r, w};
 use crate::common::below;
-use transport::testing::times;
+use testkit::times;
 
 /// Simulates sessions that merge each other's state at random. The write with the greatest skewed
 /// timestamp wins, which satisfies causal convergence. With `is_faulty`, one read returns an

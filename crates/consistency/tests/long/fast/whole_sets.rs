@@ -6,7 +6,7 @@ use consistency::{Limits, Value, Verdict, check_linearizable};
 
 use super::agreement::{History, Tally, arbitrary, compare_with_search, shuffle};
 use testkit::Random;
-use transport::testing::times;
+use testkit::times;
 
 fn arbitrary_whole_set(rng: &mut Random) -> History<SetInput, SetOutput> {
     let values = 1 + rng.index(3) as i64;

@@ -11,7 +11,7 @@ use super::{
     histories::{Shape, build, random},
 };
 use testkit::Random;
-use transport::testing::times;
+use testkit::times;
 
 const LEVELS: [Consistency; 5] = [
     Consistency::StrongSnapshotIsolation,

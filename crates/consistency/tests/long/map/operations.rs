@@ -9,7 +9,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};
 use crate::common::below;
-use transport::testing::times;
+use testkit::times;
 
 type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 

@@ -11,7 +11,7 @@ use quickcheck::Gen;
 
 use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};
 use crate::common::below;
-use transport::testing::times;
+use testkit::times;
 
 /// Simulates a multi-version store. A transaction reads one of the last few snapshots, and may
 /// switch snapshots between steps, so that every level occurs. In some histories the clients are

@@ -8,7 +8,7 @@ use consistency::verdict::{Consistency, Judgement};
 
 use super::definition::{Op, Txn, WEAK, explains, history, holds};
 use testkit::Random;
-use transport::testing::times;
+use testkit::times;
 
 /// Generates up to five transactions with distinct values. Reads see a current or recent state of a
 /// simulated store, or occasionally an arbitrary value.

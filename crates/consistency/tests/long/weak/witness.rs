@@ -8,7 +8,7 @@ use consistency::{Error, Limits};
 use super::agreement::random;
 use super::definition::{WEAK, explains, history, txns};
 use testkit::Random;
-use transport::testing::times;
+use testkit::times;
 
 const ALL: [Consistency; 7] = [
     Consistency::StrictSerializable,

@@ -92,7 +92,7 @@ fn assert_restored(
 #[test]
 fn interrupted_restore_can_be_repeated() {
     let mut with_orphans = 0;
-    for seed in 0..transport::testing::times(100) {
+    for seed in 0..testkit::times(100) {
         let mut original = random_state(seed);
         let (backup, expected) = (original.backup(), state(|call| original.reply(call)));
         let (first, repeated) = (requests(&backup, false), requests(&backup, true));

@@ -168,7 +168,7 @@ fn random_commands_match_redis_server() {
     let Some(mut real) = RedisServer::start() else { return };
     // `SEED=46` runs 200 sequences, starting from that seed.
     let first: Option<u64> = std::env::var("SEED").ok().and_then(|seed| seed.parse().ok());
-    let seeds = first.map_or(0..transport::testing::times(SEQUENCES), |first| first..first + 200);
+    let seeds = first.map_or(0..testkit::times(SEQUENCES), |first| first..first + 200);
     let found = campaign(seeds, &mut real);
     println!("redis-server tested: {} with {} random calls", real.version(), found.calls_len);
 

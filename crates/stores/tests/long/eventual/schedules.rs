@@ -9,7 +9,7 @@ use transport::environment::Choose;
 use transport::{NodeId, RequestId};
 
 use super::harness::TestCluster;
-use transport::testing::times;
+use testkit::times;
 
 const KEYS: [&str; 3] = ["a", "b", "c"];
 

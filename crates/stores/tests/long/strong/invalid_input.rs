@@ -5,7 +5,7 @@ use transport::Process;
 use transport::environment::Seeded;
 
 use super::harness::{Generate, TestCluster};
-use transport::testing::times;
+use testkit::times;
 
 fn any_message(random: &mut Seeded) -> Message {
     let (operation, key) = random.operation_and_key();

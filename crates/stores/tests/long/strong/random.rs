@@ -8,7 +8,7 @@ use stores::strong::{Config, Event};
 use transport::NodeId;
 use transport::environment::Seeded;
 
-use transport::testing::times;
+use testkit::times;
 
 use super::harness::{Generate, TestCluster, majority};
 

@@ -7,7 +7,7 @@ use transport::environment::Seeded;
 use transport::{NodeId, Recover};
 
 use super::harness::{Generate, TestCluster, majority};
-use transport::testing::times;
+use testkit::times;
 
 #[test]
 fn disk_losses_preserve_linearizability() {

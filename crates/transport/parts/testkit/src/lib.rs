@@ -2,6 +2,8 @@
 
 pub mod fixture;
 
+pub mod graphs;
+
 pub mod links;
 
 pub mod load;
@@ -16,5 +18,8 @@ pub use random::Random;
 pub mod resp;
 
 pub mod sockets;
+
+mod times;
+pub use times::times;
 
 pub mod tools;

@@ -1,17 +1,14 @@
 //! Link graphs of partial partitions, for the tests of `raft-core` and for `benches`.
 
-use alloc::vec;
-use alloc::vec::Vec;
-
 /// Directed links between the nodes 1 to `nodes`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Links {
+pub struct Graph {
     nodes: u32,
     /// One bit per link, in the order of [`Self::all`].
     bits: u32,
 }
 
-impl Links {
+impl Graph {
     fn bit_index(nodes: u32, from: u32, to: u32) -> u32 {
         let skips_itself = u32::from(to > from);
         (from - 1) * (nodes - 1) + (to - 1) - skips_itself
@@ -82,13 +79,13 @@ fn permutations(nodes: u32) -> Vec<Vec<u32>> {
 }
 
 /// All connected graphs, up to isomorphism, in which some node has two-way links to a majority.
-pub fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
+pub fn graphs_with_a_hub(nodes: u32) -> Vec<Graph> {
     let permutations = permutations(nodes);
     let mut is_known = vec![false; 1 << (nodes * (nodes - 1))];
     let mut graphs = Vec::new();
 
     for bits in 0..is_known.len() {
-        let graph = Links { nodes, bits: bits as u32 };
+        let graph = Graph { nodes, bits: bits as u32 };
         if is_known[bits] || !graph.has_hub(None) || !graph.is_connected() {
             continue;
         }
@@ -100,4 +97,21 @@ pub fn graphs_with_a_hub(nodes: u32) -> Vec<Links> {
         graphs.push(graph);
     }
     graphs
+}
+
+#[cfg(test)]
+mod tests {
+    /// Raft's tests of partial partitions would pass vacuously without these graphs.
+    #[test]
+    fn graphs_with_hub_are_listed_up_to_isomorphism() {
+        // Of the 13 connected digraphs on three nodes, 8 have a two-way link (Holland and Leinhardt's
+        // triad census: 111D, 111U, 201, 120D, 120U, 120C, 210 and 300).
+        let graphs = super::graphs_with_a_hub(3);
+        let mut broken: Vec<usize> = graphs.iter().map(|graph| graph.broken().count()).collect();
+        broken.sort_unstable();
+        assert_eq!(broken, [0, 1, 2, 2, 2, 2, 3, 3]);
+
+        let survives = |node| graphs.iter().filter(|graph| graph.has_hub(Some(node))).count();
+        assert_eq!((1..=3).map(survives).sum::<usize>(), 12, "one for each two-way link");
+    }
 }
