@@ -12,7 +12,7 @@
 use alloc::vec::Vec;
 
 use objects::{Register, RegisterInput, RegisterOutput, Value};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 use crate::subject::{Invocation, OperationResult};

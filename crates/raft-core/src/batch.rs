@@ -531,7 +531,7 @@ mod with_serde {
     use super::{Batch, Command, Entries, EntriesError, Index, Term, Vec};
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use transport::Separate;
+    use transport::internal::Separate;
 
     #[derive(Serialize)]
     #[serde(rename = "Batch")]

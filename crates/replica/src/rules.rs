@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 
 use raft_core::{Batch, Members, Term};
 use transport::environment::ClusterVersions;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Context, NodeId};
 
 use crate::message::{Origin, Wire};

@@ -1,6 +1,6 @@
 //! Node configurations during a run.
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 /// Each node's initial configuration, or the one that replaced it at a restart.
 pub(crate) struct Configs<'a, C> {

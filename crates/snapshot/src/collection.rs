@@ -13,7 +13,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, RequestId, Time};
 
 use crate::waiting::Pending;

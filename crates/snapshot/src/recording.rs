@@ -24,7 +24,7 @@
 use alloc::vec::Vec;
 use core::mem;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time, weakness};
 
 use crate::{AbortReason, ChannelState, LocalState, SnapshotId};

@@ -13,10 +13,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::environment::EncodingError;
-pub use crate::error::FrameError;
-pub use crate::frame::{FrameReader, Framing};
 
 mod body;
+
+mod error;
+pub use error::FrameError;
+
+mod frame;
+pub use frame::{FrameReader, Framing};
 
 /// Serializes and deserializes the frame bodies of a [`Framing`].
 ///

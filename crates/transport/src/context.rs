@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+use crate::environment::keepalive::{Mark, Owner};
 use crate::environment::{Choose, EffectOf, EncodingError, StepMonitor};
-use crate::keepalive::{Mark, Owner};
 use crate::wrapper::Verifier;
 use crate::{Effect, Effects, Limits, NodeId, Process, Time, Token, Warning};
 

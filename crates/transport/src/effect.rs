@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::{self, Vec};
 use core::mem::ManuallyDrop;
 
-use crate::keepalive::{Mark, Marks, Owner};
+use crate::environment::keepalive::{Mark, Marks, Owner};
 use crate::{NodeId, Process, Token};
 
 /// An action that a step requests from the environment.

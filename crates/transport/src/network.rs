@@ -1,6 +1,12 @@
 //! The envelopes and errors of a [`Transport`](crate::Transport), and an in-memory network.
 
 #[cfg(feature = "std")]
-pub use crate::channel::ChannelEndpoint;
-pub use crate::envelope::{Envelope, ReceiveError, SendError};
-pub use crate::io_error::IoError;
+mod channel;
+#[cfg(feature = "std")]
+pub use channel::ChannelEndpoint;
+
+pub(crate) mod envelope;
+pub use envelope::{Envelope, ReceiveError, SendError};
+
+mod io_error;
+pub use io_error::IoError;

@@ -5,8 +5,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::environment::{BootstrapConfig, ClusterIdentity, ClusterVersions};
-use crate::peers::{Change, Peers};
+use crate::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
 use crate::{Context, Effects, LimitError, Limits, NodeId, Time, Token};
 
 /// The maximum number of inputs that an environment steps before it wakes a process whose deadline

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quickcheck::quickcheck;
-use transport::sorted::{SortedMap, SortedSet};
+use transport::internal::{SortedMap, SortedSet};
 
 quickcheck! {
     fn map_matches_btree_map(first: Vec<(u8, u8)>, second: Vec<(u8, u8)>) -> () {

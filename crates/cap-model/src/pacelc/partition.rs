@@ -10,7 +10,7 @@ use core::mem::discriminant;
 
 use objects::Model;
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use crate::adversary::Caches;
 use crate::client::Client;

@@ -4,7 +4,7 @@
 use raft_core::{Index, Members};
 use redis_machine::{Member, Node, Server};
 use runtime::Status;
-use transport::sorted::SortedSet;
+use transport::internal::SortedSet;
 use transport::{NodeId, Process as _};
 
 use crate::journal::{Journal, Level};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use redis_machine::{Member, Server, Warning};
 use runtime::{Error, Tls};
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::peers::Peers;
 use crate::journal::{Journal, Level};

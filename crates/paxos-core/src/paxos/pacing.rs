@@ -35,7 +35,7 @@
 
 use core::hash::{Hash, Hasher};
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Context, NodeId, Time};
 
 use super::{Activity, Paxos};

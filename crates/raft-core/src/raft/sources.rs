@@ -25,7 +25,7 @@
 
 use core::mem;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Context, NodeId, Time};
 
 use super::{Raft, RoleState};

@@ -38,7 +38,7 @@ mod note;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Bytes, Context, NodeId, RequestId, Time, Warning};
 
 use super::{Event, Node, Refusal, Request};

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 const MISSED_MAX: u32 = 5;
 /// Local announcements that complete within this interval were queued behind a long step, and count

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 /// Heartbeats closer together than this, half the heartbeat interval, form a burst.

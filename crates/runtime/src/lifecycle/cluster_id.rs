@@ -29,7 +29,7 @@ use std::num::NonZeroU64;
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
 use transport::environment::ClusterIdentity;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::zero_as_none::{self, at_least_one};
 

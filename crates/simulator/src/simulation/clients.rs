@@ -21,7 +21,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome, Time};
 
 use super::description::Description;

@@ -30,7 +30,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Debug};
 use std::ops::RangeInclusive;
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Token};
 
 use crate::state::Early;

@@ -4,7 +4,7 @@
 //! sender's local time, which the reply echoes. It must wait for all earlier records, so that it
 //! overtakes no request that waits for the disk.
 
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 use super::{Config, OperationName};

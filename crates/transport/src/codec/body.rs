@@ -8,7 +8,7 @@
 //! - the size hint of a sequence or map is at most the number of bytes left;
 //! - values nest at most [`DEPTH_MAX`] deep;
 //! - one input may contain at most [`EMPTY_ELEMENTS_MAX`] zero-sized elements, and so may each
-//!   [`Separate`](crate::Separate) value in it.
+//!   [`Separate`](crate::internal::Separate) value in it.
 //!
 //! Numbers are read by bincode's own decoders, so the format has a single definition.
 
@@ -27,7 +27,7 @@ use serde::de::{
 
 use crate::codec::FrameError;
 use crate::environment::EncodingError;
-use crate::separate;
+use crate::internal::separate;
 
 /// The maximum nesting depth. A struct in a list in an option has depth 3.
 const DEPTH_MAX: u32 = 128;

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 
 use simulator::Violation;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, RequestId};
 
 /// The pending requests, each with the node that holds it.

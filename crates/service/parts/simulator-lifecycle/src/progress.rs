@@ -25,7 +25,7 @@ use std::time::Duration;
 use raft_core::{Index, Raft, Role, Term};
 use simulator::Violation;
 use transport::environment::Choose;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, RequestId, Time};
 
 /// The interval between two ticks. It is below the heartbeat interval of 30 ms, even on a fast

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 use simulator_lifecycle::Plan;
 use transport::environment::Choose;
-use transport::with_weakness;
+use transport::internal::with_weakness;
 
 use super::life_cycle;
 use super::systems::Protocol;

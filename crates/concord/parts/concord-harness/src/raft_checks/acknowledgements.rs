@@ -10,7 +10,7 @@ use raft_core::parts::AppendResult;
 use raft_core::{Command, Log, Message, Position, Raft, Record, Role, Term};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use crate::disks::recover;
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 use raft_core::parts::AppendResult;
 use raft_core::{Command, Index, Message, Raft, Record};
 use simulator::{Cluster, Simulated, Violation};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 /// The number of snapshotted entries that a log may retain for lagging followers.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use raft_core::parts::AppendResult;
 use raft_core::{Command, Index, Members, Message, Raft, Role, Term};
 use simulator::Violation;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 use super::halves;

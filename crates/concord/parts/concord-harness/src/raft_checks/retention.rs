@@ -8,7 +8,7 @@ use raft_core::compaction::Snapshot;
 use raft_core::{Batch, Command, Index, Raft};
 use simulator::Violation;
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 /// Checks the entries that each node retains before its snapshot.
 #[derive(Debug)]

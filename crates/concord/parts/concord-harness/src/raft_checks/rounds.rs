@@ -8,7 +8,7 @@
 use raft_core::{Message, Term};
 use simulator::Violation;
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 /// The rounds that have arrived, by leader and follower, in ascending order.
 #[derive(Default)]

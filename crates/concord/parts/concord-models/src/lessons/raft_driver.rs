@@ -7,7 +7,7 @@ use std::time::Duration;
 use raft_core::{Config, Event, Members, Outcome, Raft, Request};
 use simulator::diagram::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, RequestId};
 
 use self::Action::{Change, CutOff, Elected, Heal, Propose, Wait};

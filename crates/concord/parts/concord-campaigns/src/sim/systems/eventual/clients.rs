@@ -22,7 +22,7 @@ use concord_harness::situations::Situations;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
 use simulator::{Violation, WorkloadContext};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::history::{CheckResult, Log};

@@ -23,7 +23,7 @@ use consistency::model::{KvInput, KvOutput};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Phase, Request};
 use simulator::{Cluster, Violation, WorkloadContext};
-use transport::sorted::SortedSet;
+use transport::internal::SortedSet;
 use transport::{NodeId, RequestId, Time};
 
 /// The greatest value that any client proposes. Later operations are all queries.

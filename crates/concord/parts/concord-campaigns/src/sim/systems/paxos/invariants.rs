@@ -21,7 +21,7 @@ use paxos_core::invariants::{
 use paxos_core::{Ballot, Message, Paxos, Phase};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::step_checks::{StepChecks, describe};
 

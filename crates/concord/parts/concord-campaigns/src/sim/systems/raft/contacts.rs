@@ -10,7 +10,7 @@ use concord_harness::raft_checks::halves;
 use kv::Command;
 use raft_core::{Members, Message, Position, Raft, Term};
 use simulator::{Cluster, Violation};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 use super::KvNode;

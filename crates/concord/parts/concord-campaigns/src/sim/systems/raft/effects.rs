@@ -10,7 +10,7 @@
 use kv::{Ask, Event, Request};
 use raft_core::{Members, Position, Term};
 use simulator::Violation;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, RequestId};
 
 use super::KvNode;

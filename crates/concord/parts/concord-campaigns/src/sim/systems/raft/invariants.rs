@@ -23,7 +23,7 @@ use raft_core::invariants::{
 use raft_core::{Log, Message, Position, Raft};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::Limits;
 use super::contacts::Contacts;

@@ -19,7 +19,7 @@ use concord_harness::situations::Situations;
 use kv::{Ask, Event, Reply, Request};
 use raft_core::{Index, Members, Removals};
 use simulator::{OperatorPlan, Violation};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, RequestId};
 
 use super::effects::RequestEffects;

@@ -21,7 +21,7 @@ use raft_core::Index;
 use redis_machine::{Event, Node, NodeConfig, Request};
 use simulator::{Violation, Workload, WorkloadContext};
 use simulator_lifecycle::{LOAD_TICK, ProgressCheck};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, RequestId, Time};
 
 use super::commands::{Call, Generator, LOCKS, SCRIPT_STEPS, any, call, calls};

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use redis_machine::{CallsBuilder, Event, MemoryClient, MemoryServer, Node, Refusal, Request};
 use simulator::{Violation, WorkloadContext};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, RequestId};
 
 use super::model::{Kind, Model, tag};

@@ -18,7 +18,7 @@
 
 use redis_machine::{Access, Machine, find_command};
 use simulator::Violation;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::entry::{Entry, Executed};
 use super::features::Features;

@@ -12,7 +12,7 @@
 use concord_harness::situations::Situations;
 use redis_machine::{CallsBuilder, Command, Machine};
 use simulator::Violation;
-use transport::sorted::SortedSet;
+use transport::internal::SortedSet;
 
 use super::deadlines::Deadlines;
 use super::entry::{Entry, is_preamble};

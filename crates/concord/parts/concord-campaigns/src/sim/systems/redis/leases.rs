@@ -17,7 +17,7 @@ use std::mem;
 use raft_core::{Index, Role, Term};
 use redis_machine::{Machine, Node};
 use simulator::{Cluster, Violation};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 use super::coverage;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use redis_machine::News;
 use simulator::Violation;
 use transport::NodeId;
-use transport::sorted::{SortedMap, SortedSet};
+use transport::internal::{SortedMap, SortedSet};
 
 #[derive(Default)]
 pub(super) struct Messages {

@@ -16,7 +16,7 @@ use raft_core::Index;
 use redis_machine::phrases::{NOT_LOGGED, is_error};
 use redis_machine::{Calls, CallsBuilder, Command, Event, Machine, Refusal};
 use simulator::Violation;
-use transport::sorted::{SortedMap, SortedSet};
+use transport::internal::{SortedMap, SortedSet};
 use transport::{Bytes, NodeId, Time};
 
 use super::coverage;

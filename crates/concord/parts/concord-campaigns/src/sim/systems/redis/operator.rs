@@ -6,7 +6,7 @@ use std::time::Duration;
 use concord_harness::clients::any_node;
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use simulator::WorkloadContext;
-use transport::sorted::SortedSet;
+use transport::internal::SortedSet;
 use transport::{NodeId, RequestId};
 
 use super::coverage;

@@ -20,7 +20,7 @@ use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Log, Members, Position, Term};
 use redis_machine::{Command, Digest, Machine, Node, Verdict};
 use simulator::{Cluster, Observer, Violation};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Process};
 
 use super::coverage;

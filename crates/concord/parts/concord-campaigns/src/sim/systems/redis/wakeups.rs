@@ -7,7 +7,7 @@
 
 use redis_machine::{Calls, CallsBuilder, Command, Machine};
 use simulator::Violation;
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 
 use super::entry::Entry;
 use super::keys::KeySet;

@@ -11,7 +11,7 @@
 
 use redis_machine::{Access, Machine, find_command};
 use simulator::Violation;
-use transport::sorted::SortedSet;
+use transport::internal::SortedSet;
 
 use super::entry::{Entry, Executed};
 use super::keys::{KEYS_LEN, Key, KeySet, read};

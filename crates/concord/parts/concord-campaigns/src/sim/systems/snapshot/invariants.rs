@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use simulator::{Cluster, Observer, Violation};
 use snapshot::SnapshotCounts;
 use snapshot::verify::{Direction, InvariantViolation, JournalEntry, NodeCut, verify_channels};
-use transport::sorted::SortedMap;
+use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
 use super::clients::Clients;
