@@ -86,8 +86,10 @@ impl Process for Kv {
     type Event = Event;
     type Record = raft_core::Record<Command>;
 
+    transport::forward_process!(0: Replica<Machine>, except MANAGEMENT, shut_down);
+
     // The store has its own request and event types, which do not support admitting a joining node.
-    transport::forward_process!(0: Replica<Machine>, except shut_down, change_request, change_outcome);
+    transport::forward_management!(0: Replica<Machine>, request: |_| None, event: |_| None);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Request(request) = &input
@@ -167,14 +169,14 @@ impl replica::Machine for Machine {
         copy.next_part(usize::MAX, usize::MAX).0
     }
 
-    fn part(&mut self, is_first: bool) -> Option<(Vec<Command>, bool)> {
+    fn next_chunk(&mut self, is_first: bool) -> Option<(Vec<Command>, bool)> {
         if is_first {
             self.freeze();
         }
         Some(self.next_part(PART_COMMANDS_MAX, PART_BYTES_MAX))
     }
 
-    fn thaw(&mut self) {
+    fn abandon_snapshot(&mut self) {
         Self::thaw(self);
     }
 

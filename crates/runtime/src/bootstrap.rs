@@ -223,7 +223,7 @@ impl Bootstrap {
     /// does not [await](crate::Runtime::awaited) the initial members: all of them have already
     /// responded, and one may have failed since.
     ///
-    /// If the process [reports its peers](transport::Process::peers), the runtime completes the
+    /// If the process [reports its peers](transport::environment::Managed::peers), the runtime completes the
     /// join, dials the members, and admits other nodes while this node is the leader.
     #[must_use]
     pub fn configure(&mut self, mut config: Config) -> Config {

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 use transport::codec::{Bincode, Codec};
-use transport::environment::{ClusterVersions, EffectOf, Gate, Seeded};
+use transport::environment::{ClusterVersions, EffectOf, Gate, Management, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
 use crate::links::Classifier;
@@ -29,7 +29,7 @@ pub(crate) struct Core<P: Process, H> {
     /// The warnings raised in the current step; empty between steps.
     warnings: Vec<Warning>,
     /// The cluster versions that are stored in the `identity` file.
-    rules: ClusterVersions,
+    versions: ClusterVersions,
     /// Whether the process has reported a replicated log, whose origin is then stored.
     has_log: bool,
     rewrite: Option<PendingRewrite>,
@@ -82,7 +82,7 @@ where
             gate: Gate::resume(newest),
             choices: Seeded::new(seed),
             warnings: Vec::new(),
-            rules: ClusterVersions::default(),
+            versions: ClusterVersions::default(),
             has_log: false,
             rewrite: None,
             monitor,
@@ -115,7 +115,7 @@ where
         for effect in self.gate.durable(durable).chain(self.effects.drain()) {
             if let Effect::Emit { event, after } = effect
                 && after <= durable
-                && P::change_outcome(&event).is_none()
+                && Management::<P>::change_outcome(&event).is_none()
             {
                 self.outputs.handler.event(event);
             }
@@ -126,16 +126,19 @@ where
     pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
         self.call(|process, cx| process.step(input, cx));
 
-        if !self.has_log && self.process.standing().is_founded {
-            self.outputs.sockets.lock().begin_log(&self.process)?;
+        if !self.has_log
+            && let Some(view) = Management::cluster_identity(&self.process)
+            && view.has_log
+        {
+            self.outputs.sockets.lock().begin_log(view)?;
             self.has_log = true;
         }
 
-        let rules = self.process.rules();
-        if rules != self.rules {
+        let versions = Management::cluster_versions(&self.process);
+        if versions != self.versions {
             // Persist the version before any peer can learn that this node has reported it.
-            self.outputs.sockets.lock().raise(rules)?;
-            self.rules = rules;
+            self.outputs.sockets.lock().raise(versions)?;
+            self.versions = versions;
         }
 
         if self.effects.has_marks() {
@@ -254,7 +257,7 @@ impl<H> Outputs<H> {
                 Ok(())
             }
             Effect::Emit { event, .. } => {
-                match P::change_outcome(&event) {
+                match Management::<P>::change_outcome(&event) {
                     None => self.handler.event(event),
                     outcome => self.change_outcome = outcome,
                 }

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, TryRecvError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::environment::{Change, INPUTS_PER_WAKE};
+use transport::environment::{Change, INPUTS_PER_WAKE, Management};
 use transport::{Input, NodeId, Process, Warning};
 
 use crate::alarm::Alarm;
@@ -194,17 +194,16 @@ where
         {
             return;
         }
-        let standing = self.core.process.standing();
-        let founding = self.core.process.founding();
-        let peers = self.core.process.peers();
+        let view = Management::cluster_identity(&self.core.process).unwrap_or_default();
+        let peers = Management::peers(&self.core.process);
 
         // A node that has just created a cluster must not report itself as new, or a peer would
         // make it exit.
-        let is_founding = !standing.is_founded && !standing.members.is_empty();
+        let is_founding = !view.has_log && !view.members.is_empty();
         self.view_refreshed_at = (!is_founding).then_some(now);
 
         let lifecycle = &mut self.core.outputs.sockets.lock().lifecycle;
-        lifecycle.observe(standing, founding, peers);
+        lifecycle.observe(view, peers);
         if let Some(mailbox) = &self.mailbox {
             mailbox.exchange(lifecycle);
         }
@@ -232,7 +231,7 @@ where
             return Ok(());
         };
         self.is_changing = true;
-        match (self.core.process.change_request(change), &self.mailbox) {
+        match (Management::change_request(&self.core.process, change), &self.mailbox) {
             (Some(request), _) => self.core.step(Input::Request(request))?,
             (None, Some(mailbox)) if sender.is_none() => mailbox.request(change.clone()),
             (None, _) => {

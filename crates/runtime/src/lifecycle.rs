@@ -63,9 +63,7 @@ use std::io;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use transport::environment::{
-    BootstrapConfig, Change, Choose, ClusterIdentity, ClusterVersions, Peers, Seeded,
-};
+use transport::environment::{Change, Choose, ClusterIdentity, ClusterVersions, Peers, Seeded};
 use transport::{NodeId, Time, Token, Warning};
 
 use crate::Error;
@@ -255,7 +253,6 @@ impl Lifecycle {
         node: NodeId,
         newest: Token,
         cluster_view: ClusterIdentity,
-        bootstrap_config: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         if let Some(verdict) = Verdict::read(files)? {
@@ -264,7 +261,7 @@ impl Lifecycle {
 
         let seed = self.random.choose(u64::MAX);
         let mut identity = Identity::read(node, &self.settings, seed, files)?;
-        identity.observe(cluster_view, bootstrap_config);
+        identity.observe(cluster_view);
         identity.begin_epoch(newest, files)?;
 
         // A joining node has not stored a cluster ID yet, so it expects the ID of the cluster that
@@ -287,12 +284,7 @@ impl Lifecycle {
     }
 
     /// Updates the process's view of the cluster.
-    pub fn observe(
-        &mut self,
-        cluster_view: ClusterIdentity,
-        bootstrap_config: BootstrapConfig,
-        peers: Option<Peers>,
-    ) {
+    pub fn observe(&mut self, cluster_view: ClusterIdentity, peers: Option<Peers>) {
         if cluster_view.members.len() > 1 {
             self.warn_if_id_unconfigured();
         }
@@ -301,7 +293,7 @@ impl Lifecycle {
         if let Some(discovery) = &mut self.discovery {
             discovery.observe_cluster(&cluster_view);
         }
-        identity.observe(cluster_view, bootstrap_config);
+        identity.observe(cluster_view);
 
         if self.links.reported != peers {
             identity.observe_peers(peers.as_ref());
@@ -340,7 +332,6 @@ impl Lifecycle {
     pub fn begin_log(
         &mut self,
         cluster_view: ClusterIdentity,
-        bootstrap_config: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         let Some(identity) = &mut self.identity else { return Ok(()) };
@@ -349,7 +340,7 @@ impl Lifecycle {
         }
 
         // A log without a durable origin could link to the log of another backup after a crash.
-        identity.begin_log(cluster_view, bootstrap_config);
+        identity.begin_log(cluster_view);
         identity.ids.store_changes(files)?;
         self.share_cluster_id();
 
@@ -376,7 +367,7 @@ impl Lifecycle {
         identity.ids.raise(versions, files)?;
         identity.ids.check_version(self.settings.supported_version)?;
 
-        let needed = identity.ids.versions.begun;
+        let needed = identity.ids.versions.active;
         self.close_incompatible(needed);
         self.share_cluster_id();
         Ok(())

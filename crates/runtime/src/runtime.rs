@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded, unbounded};
 use serde::{Serialize, de::DeserializeOwned};
+use transport::environment::Management;
 use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
@@ -176,8 +177,8 @@ where
         let (log, mut process) =
             recover::<P>(&config, &mut directory, protocol).map_err(|error| data.explain(error))?;
         let newest = log.newest();
-        let standing = process.standing();
-        let is_founding = !standing.is_founded && !standing.members.is_empty();
+        let is_founding = Management::cluster_identity(&process)
+            .is_some_and(|view| !view.has_log && !view.members.is_empty());
         process.fit(config.limits()).map_err(|error| Error::Config {
             field: "message_bytes_max",
             reason: error.to_string(),
@@ -385,8 +386,8 @@ impl<P: Process> Runtime<P> {
 
     /// The nodes that this one must reach before its process starts.
     ///
-    /// A process that reports members ([`Process::standing`]) and has no log starts once its node
-    /// has reached every member, or one member that has reached them all. [`Process::founding`] can
+    /// A process that reports members ([`Management::cluster_identity`]) and has no log starts once
+    /// its node has reached every member, or one member that has reached them all. Its identity can
     /// disable this wait. It ensures that a wrong member list never forms a second cluster beside
     /// an existing one. After a forced recovery, a node first waits a few seconds for the excluded
     /// peers.
@@ -449,7 +450,7 @@ impl<P: Process> Runtime<P> {
         std::mem::take(&mut refusals.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds a peer, or changes its address. A process that [reports its peers](Process::peers)
+    /// Adds a peer, or changes its address. A process that [reports its peers](Management::peers)
     /// needs this only to override the address in its log. After a bootstrap by name, it has no
     /// effect on such a process.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
@@ -532,11 +533,12 @@ impl<P: Process> Runtime<P> {
     }
 }
 
-/// A process that [reports its peers](Process::peers) needs no separate [`Cluster`] adapter.
+/// A process that [reports its peers](Management::peers) needs no separate [`Cluster`] adapter.
 impl<P: Process<Request: Send>> Cluster for Runtime<P> {
     fn view(&self) -> Option<View> {
         let links = self.status_within(VIEW_WAIT_MAX).ok()?.links;
-        let peers = self.inspect_within(VIEW_WAIT_MAX, |process| process.peers()).ok()??;
+        let peers =
+            self.inspect_within(VIEW_WAIT_MAX, |process| Management::peers(process)).ok()??;
         let connected = links.iter().filter(|link| link.down.is_none());
         Some(View::of(&peers, connected.map(|link| link.peer).collect()))
     }
@@ -595,7 +597,8 @@ where
     // A process without a membership is left to its peers. The repair would hide the loss, so it
     // must wait for this decision.
     let process = replay()?;
-    if !process.standing().members.is_empty() || process.peers().is_some() {
+    let view = Management::cluster_identity(&process).unwrap_or_default();
+    if !view.members.is_empty() || Management::peers(&process).is_some() {
         return Err(loss);
     }
     Ok((verified.open(config.segment_bytes.into())?, process))
@@ -618,7 +621,7 @@ fn open_sockets<P: Process>(
             cluster: config.cluster.clone(),
             message_bytes_max: config.message_bytes_max,
             may_lose_disks: config.may_lose_disks,
-            supported_version: config.supported_version.unwrap_or(P::RULES),
+            supported_version: config.supported_version.unwrap_or(Management::<P>::CLUSTER_VERSION),
             cluster_id: config.cluster_id.or(settings.cluster_id),
             origin: if config.origin == 0 { settings.origin } else { config.origin },
             address: config.address.clone(),
@@ -627,14 +630,9 @@ fn open_sockets<P: Process>(
     });
     lifecycle.advance_clock(Time::ZERO + origin.elapsed());
 
-    lifecycle.open(
-        config.node,
-        log.newest(),
-        process.standing(),
-        process.founding(),
-        &mut directory,
-    )?;
-    lifecycle.observe(process.standing(), process.founding(), process.peers());
+    let view = Management::cluster_identity(process).unwrap_or_default();
+    lifecycle.open(config.node, log.newest(), view.clone(), &mut directory)?;
+    lifecycle.observe(view, Management::peers(process));
     directory.watch_log(Arc::clone(&log.needed));
 
     let open = || {

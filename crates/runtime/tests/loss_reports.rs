@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use runtime::Error;
 use runtime::lifecycle::{Action, ConnectionId, File, Lifecycle, MemoryFiles, Settings};
-use transport::environment::{BootstrapConfig, ClusterIdentity};
+use transport::environment::ClusterIdentity;
 use transport::{NodeId, Time, Token};
 
 /// Node 1, which has the address of [`NEW`] for node 2.
@@ -55,19 +55,19 @@ impl Network {
 
     fn start(&mut self, host: &'static str, id: u32, peers: &[(u32, &str)], has_log: bool) {
         let peers = peers.iter().map(|&(id, address)| (NodeId(id), address.to_owned())).collect();
-        let standing = ClusterIdentity {
+        let view = ClusterIdentity {
             members: vec![NodeId(1), NodeId(2)],
-            is_founded: has_log,
+            has_log,
             was_member: has_log,
+            waits_for_all: false,
             ..ClusterIdentity::default()
         };
-        let founding = BootstrapConfig::new(Vec::new(), Vec::new(), false);
 
         self.starts += 1;
         let settings = Settings { peers, ..Settings::new("test") };
         let mut node = Lifecycle::new(settings, self.starts, self.now);
         let mut files = MemoryFiles::new();
-        node.open(NodeId(id), Token(has_log.into()), standing, founding, &mut files).unwrap();
+        node.open(NodeId(id), Token(has_log.into()), view, &mut files).unwrap();
         assert_eq!(node.begin(&mut files), Ok(true));
         self.hosts.insert(host, node);
     }

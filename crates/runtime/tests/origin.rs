@@ -8,7 +8,9 @@ use std::time::Duration;
 use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings, fork};
 use runtime::{Config, Origin, Runtime};
 use testkit::sockets::{listen, wait};
-use transport::environment::{BootstrapConfig, ClusterIdentity, Peer, Peers};
+use transport::environment::{
+    Change, ClusterIdentity, ClusterVersions, Leader, Managed, Management, Peer, Peers,
+};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 const SENDER: NodeId = NodeId(1);
@@ -28,9 +30,9 @@ struct Pair {
     now: Time,
 }
 
-fn standing(is_founded: bool) -> ClusterIdentity {
+fn view(has_log: bool) -> ClusterIdentity {
     let members = vec![SENDER, RECEIVER];
-    ClusterIdentity { members, is_founded, was_member: true, ..ClusterIdentity::default() }
+    ClusterIdentity { members, has_log, was_member: true, ..ClusterIdentity::default() }
 }
 
 impl Node {
@@ -40,15 +42,13 @@ impl Node {
         let mut lifecycle = Lifecycle::new(settings, id.0.into(), Time::ZERO);
 
         let newest = Token(has_log.into());
-        lifecycle
-            .open(id, newest, standing(has_log), BootstrapConfig::default(), &mut files)
-            .unwrap();
+        lifecycle.open(id, newest, view(has_log), &mut files).unwrap();
         Self { lifecycle, files, connection: ConnectionId(0) }
     }
 
     fn begin_log(&mut self, initial_members: Vec<NodeId>) {
-        let founding = BootstrapConfig::new(initial_members, Vec::new(), true);
-        self.lifecycle.begin_log(standing(true), founding, &mut self.files).unwrap();
+        let view = ClusterIdentity { initial_members, ..view(true) };
+        self.lifecycle.begin_log(view, &mut self.files).unwrap();
     }
 
     /// Executes the next action, and returns whether there was one.
@@ -185,11 +185,15 @@ fn member(id: u32, voters: &[u32], initial_members: &[u32], cluster_id: u64) -> 
     let mut node = Node::open(NodeId(id), files, true);
 
     let ids = |ids: &[u32]| ids.iter().copied().map(NodeId).collect();
-    let standing =
-        ClusterIdentity { members: ids(voters), reign: Some((1, SENDER)), ..standing(true) };
-    let founding = BootstrapConfig::new(ids(initial_members), vec![NodeId(id)], true);
+    let view = ClusterIdentity {
+        members: ids(voters),
+        leader: Some(Leader { term: 1, id: SENDER }),
+        initial_members: ids(initial_members),
+        configured_members: vec![NodeId(id)],
+        ..view(true)
+    };
     let peers = voters.iter().map(|id| Peer::new(NodeId(*id), true, None)).collect();
-    node.lifecycle.observe(standing, founding, Some(Peers::new(peers, Some(SENDER), true)));
+    node.lifecycle.observe(view, Some(Peers::new(peers, Some(SENDER), true)));
     node
 }
 
@@ -210,10 +214,10 @@ fn empty_learner_must_list_the_member() {
         let members = [1, 2, 3].map(NodeId).to_vec();
         let peers = members.iter().map(|it| Peer::new(*it, *it != RECEIVER, None)).collect();
         let peers = Some(Peers::new(peers, None, true));
-        let standing = ClusterIdentity { members, ..standing(true) };
+        let view = ClusterIdentity { members, ..view(true) };
 
         let mut member = Node::open(NodeId(id), MemoryFiles::new(), true);
-        member.lifecycle.observe(standing, BootstrapConfig::default(), peers);
+        member.lifecycle.observe(view, peers);
         let before = member.files.clone();
 
         let member = Pair::meet(member, Node::open(RECEIVER, MemoryFiles::new(), false)).sender;
@@ -244,6 +248,8 @@ impl Process for Compactor {
     type Event = ();
     type Record = ();
 
+    const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
+
     fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {
         self.steps += 1;
     }
@@ -251,18 +257,35 @@ impl Process for Compactor {
     fn deadline(&self) -> Option<Time> {
         (self.steps == 1).then_some(Time::ZERO)
     }
+}
 
-    fn standing(&self) -> ClusterIdentity {
-        ClusterIdentity {
-            members: vec![NodeId(1)],
-            is_founded: self.steps > 0,
-            ..ClusterIdentity::default()
-        }
+impl Managed for Compactor {
+    const CLUSTER_VERSION: u32 = 0;
+
+    fn cluster_versions(&self) -> ClusterVersions {
+        ClusterVersions::default()
     }
 
-    fn founding(&self) -> BootstrapConfig {
-        let initial_members = Vec::from_iter((self.steps == 1).then_some(NodeId(1)));
-        BootstrapConfig::new(initial_members, vec![NodeId(1)], true)
+    fn cluster_identity(&self) -> Option<ClusterIdentity> {
+        Some(ClusterIdentity {
+            members: vec![NodeId(1)],
+            has_log: self.steps > 0,
+            initial_members: Vec::from_iter((self.steps == 1).then_some(NodeId(1))),
+            configured_members: vec![NodeId(1)],
+            ..ClusterIdentity::default()
+        })
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        None
+    }
+
+    fn change_request(&self, _: &Change) -> Option<Self::Request> {
+        None
+    }
+
+    fn change_outcome(_: &Self::Event) -> Option<Result<NodeId, String>> {
+        None
     }
 }
 

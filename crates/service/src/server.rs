@@ -34,11 +34,14 @@ mod tasks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
+use std::num::NonZeroU64;
 
 use raft_core::{Index, Record, Term};
 use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
-use transport::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
+use transport::environment::{
+    Change, ClusterIdentity, ClusterVersions, Managed, Management, Peers,
+};
 use transport::{
     Context, Effect, Effects, FinalEvent, Input, NodeId, Process, Recover, RequestId,
     RequestOutcome, Stored, Time, Token,
@@ -218,11 +221,9 @@ impl Process for Server {
     type Event = Event;
     type Record = Record<Entry>;
 
-    // The supported cluster version is a setting of the service, not a constant.
-    transport::forward_process!(
-        replica: Inner,
-        except RULES, shut_down, rules, standing, founding, peers, change_request, change_outcome
-    );
+    const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
+
+    transport::forward_process!(replica: Inner, except MANAGEMENT, shut_down);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Cx<'_>) {
         if self.is_halted {
@@ -299,29 +300,27 @@ impl Process for Server {
             self.halt(halt.clone(), cx);
         }
     }
+}
+
+impl Managed for Server {
+    /// The supported cluster version is a setting of the service, not a constant.
+    const CLUSTER_VERSION: u32 = 0;
 
     /// The data directory requires only the active cluster version, so a node can be rolled back
     /// until a newer version is activated.
-    fn rules(&self) -> ClusterVersions {
+    fn cluster_versions(&self) -> ClusterVersions {
         let in_force = self.machine().tables().version().min(self.settings.build.version);
-        ClusterVersions { stated: in_force, begun: in_force }
+        ClusterVersions { advertised: in_force, active: in_force }
     }
 
-    fn standing(&self) -> ClusterIdentity {
-        let standing = self.replica.standing();
+    fn cluster_identity(&self) -> Option<ClusterIdentity> {
+        let identity = self.replica.cluster_identity()?;
+        let Some(seed) = &self.seed else { return Some(identity) };
+
         // The backup does not count as this cluster's history until the node has connected to the
         // other initial members, and starts.
-        if self.seed.is_some() {
-            ClusterIdentity { is_founded: false, commit: 0, ..standing }
-        } else {
-            standing
-        }
-    }
-
-    fn founding(&self) -> BootstrapConfig {
-        let mut founding = self.replica.founding();
-        founding.backup = self.seed.as_ref().map_or(0, |seed| seed.origin);
-        founding
+        let backup = NonZeroU64::new(seed.origin);
+        Some(ClusterIdentity { has_log: false, commit_index: 0, backup, ..identity })
     }
 
     fn peers(&self) -> Option<Peers> {

@@ -37,7 +37,6 @@ mod session;
 mod weigh;
 pub use weigh::{Shallow, SnapshotWeight, StampWeight, Weigh};
 
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
 use core::{fmt, mem};
@@ -543,7 +542,11 @@ where
     type Event = FifoEvent<P::Event>;
     type Record = FifoRecord<P::Record>;
 
-    transport::forward_process!(process: P, except fit, fit_messages, shut_down, change_outcome);
+    transport::forward_process!(process: P, except MANAGEMENT, fit, fit_messages, shut_down);
+    transport::forward_management!(process: P, request: Some, event: |event| match event {
+        FifoEvent::Process(event) => Some(event),
+        _ => None,
+    });
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.incarnation.token.is_none() {
@@ -611,11 +614,6 @@ where
 
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
         wrapper::shut_down(&mut self.process, queued, FifoEvent::Process, cx);
-    }
-
-    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
-        let FifoEvent::Process(event) = event else { return None };
-        P::change_outcome(event)
     }
 }
 

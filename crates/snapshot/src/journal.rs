@@ -120,7 +120,7 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
         if let Input::Message { from, message } = &input {
             self.append(Direction::Received, *from, message);
         }
-        let input = Self::inner_input(input);
+        let input = input.cast();
 
         let mut effects = mem::take(&mut self.effects);
         cx.nested_sharing(&mut effects, |cx| self.process.step(input, cx));
@@ -141,18 +141,6 @@ impl<P: Process<Message: Clone>> Process for Journaled<P> {
 impl<P: Process<Message: Clone>> Journaled<P> {
     fn append(&mut self, direction: Direction, peer: NodeId, message: &P::Message) {
         self.journal.push(JournalEntry { direction, peer, message: message.clone() });
-    }
-
-    /// The same input, typed for the inner process. `Input` is generic over the process, so even
-    /// equal contents need a conversion.
-    fn inner_input(input: Input<Self>) -> Input<P> {
-        match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        }
     }
 }
 

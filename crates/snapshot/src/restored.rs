@@ -263,14 +263,7 @@ impl<P: Process> Process for Restored<P> {
             }
         }
 
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
-        self.step_process(input, cx);
+        self.step_process(input.cast(), cx);
     }
 
     fn deadline(&self) -> Option<Time> {

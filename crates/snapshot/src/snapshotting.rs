@@ -29,14 +29,13 @@
 mod loopback;
 
 use alloc::boxed::Box;
-use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 use core::mem;
 
-use transport::environment::{Change, EffectOf};
+use transport::environment::EffectOf;
 use transport::wrapper::{self, Verifier};
 use transport::{
     Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
@@ -556,8 +555,14 @@ where
     type Event = Event<P, R>;
     type Record = SnapshotRecord<P::Record>;
 
-    transport::forward_process!(
-        process: P, except fit, fit_messages, shut_down, change_request, change_outcome
+    transport::forward_process!(process: P, except MANAGEMENT, fit, fit_messages, shut_down);
+    transport::forward_management!(
+        process: P,
+        request: |request| Some(SnapshotRequest::Process(request)),
+        event: |event| match event {
+            SnapshotEvent::Process(event) => Some(event),
+            _ => None,
+        },
     );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
@@ -638,15 +643,6 @@ where
         let queued = queued.into_iter().filter_map(inner).collect();
 
         wrapper::shut_down(&mut self.process, queued, SnapshotEvent::Process, cx);
-    }
-
-    fn change_request(&self, change: &Change) -> Option<Self::Request> {
-        self.process.change_request(change).map(SnapshotRequest::Process)
-    }
-
-    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
-        let SnapshotEvent::Process(event) = event else { return None };
-        P::change_outcome(event)
     }
 }
 

@@ -18,7 +18,7 @@
 //!    remains for each closed group.
 //!
 //! Each group has its own members, so the node as a whole has no [cluster
-//! identity](Process::standing), and does not handle join requests. The application decides which
+//! identity](Managed::cluster_identity), and does not handle join requests. The application decides which
 //! peers to connect to.
 //!
 //! ```
@@ -64,11 +64,13 @@
 //! ```
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::{fmt, mem};
 
-use crate::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE};
+use crate::environment::{
+    Change, ClusterIdentity, ClusterVersions, Disk, INPUTS_PER_WAKE, Managed, Management, Peers,
+};
 use crate::limits::Verify;
 use crate::wrapper::{MessageLimit, Verifier};
 use crate::{
@@ -116,7 +118,7 @@ pub struct Groups<P: Recover> {
     limits: Option<Limits<P::Record>>,
     message_limits: Option<Limits<P::Message>>,
     /// The highest cluster versions of any group.
-    rules: ClusterVersions,
+    versions: ClusterVersions,
     ignored: u64,
 }
 
@@ -172,7 +174,7 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
     type Event = Event<P::Event, P::Request>;
     type Record = Record<P::Record>;
 
-    const RULES: u32 = P::RULES;
+    const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         cx.resume_after(self.durable_to);
@@ -236,9 +238,29 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
             }
         }
     }
+}
 
-    fn rules(&self) -> ClusterVersions {
-        self.rules
+impl<P: Recover<Record: Clone>> Managed for Groups<P> {
+    const CLUSTER_VERSION: u32 = Management::<P>::CLUSTER_VERSION;
+
+    fn cluster_versions(&self) -> ClusterVersions {
+        self.versions
+    }
+
+    fn cluster_identity(&self) -> Option<ClusterIdentity> {
+        None
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        None
+    }
+
+    fn change_request(&self, _: &Change) -> Option<Self::Request> {
+        None
+    }
+
+    fn change_outcome(_: &Self::Event) -> Option<Result<NodeId, String>> {
+        None
     }
 }
 
@@ -371,7 +393,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             }
         };
         cx.nested_in_group(&mut effects, group.0, before, Some(&verify), step);
-        self.rules = self.rules.max(member.process.rules());
+        self.versions = self.versions.max(Management::cluster_versions(&member.process));
 
         for effect in effects.drain() {
             let (token, record, keep_from) = match effect {

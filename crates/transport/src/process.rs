@@ -2,10 +2,9 @@
 //!
 //! The documentation of [`Process`] is the authoritative text of the rules.
 
-use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
+use crate::environment::Management;
 use crate::{Context, Effects, LimitError, Limits, NodeId, Time, Token};
 
 /// The maximum number of inputs that an environment steps before it wakes a process whose deadline
@@ -123,9 +122,9 @@ pub trait Process: Sized {
     /// The records that must survive a crash.
     type Record;
 
-    /// The highest cluster version that this build supports. See [`ClusterVersions`].
-    #[doc(alias = "CLUSTER_VERSION")]
-    const RULES: u32 = 0;
+    /// Cluster versions, identity and membership, for a process that implements
+    /// [`Managed`](crate::environment::Managed). A wrapper forwards it.
+    const MANAGEMENT: Option<Management<Self>> = None;
 
     /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>);
@@ -172,62 +171,6 @@ pub trait Process: Sized {
     fn shut_down(&mut self, queued: Vec<Self::Request>, cx: &mut Context<'_, Self>) {
         let _ = (queued, cx);
     }
-
-    /// The cluster versions that this node has advertised and activated.
-    ///
-    /// The environment calls this after every step, before it executes the effects of that step.
-    #[doc(alias = "cluster_versions")]
-    fn rules(&self) -> ClusterVersions {
-        ClusterVersions::default()
-    }
-
-    /// The cluster identity and membership known to this node.
-    ///
-    /// The environment calls this between steps, a few times per second. Until
-    /// [`is_founded`](ClusterIdentity::is_founded) is set, it calls this after every step, so that
-    /// it sees the initial members before they can be compacted.
-    #[doc(alias = "cluster_identity")]
-    fn standing(&self) -> ClusterIdentity {
-        ClusterIdentity::default()
-    }
-
-    /// The bootstrap configuration of the cluster.
-    ///
-    /// The environment calls this together with [`standing`](Self::standing). A wrapper forwards
-    /// both calls.
-    #[doc(alias = "bootstrap_config")]
-    fn founding(&self) -> BootstrapConfig {
-        BootstrapConfig::default()
-    }
-
-    /// The members and their addresses, which an environment with a real network connects to.
-    ///
-    /// The environment calls this together with [`standing`](Self::standing). With `None`, the
-    /// application decides which peers to connect to. A wrapper forwards the call.
-    fn peers(&self) -> Option<Peers> {
-        None
-    }
-
-    /// The request that commits a membership change, for an environment that admits new nodes.
-    /// Returns `None` if the process does not support membership changes.
-    ///
-    /// The environment steps the request at the leader, and makes no other until
-    /// [`change_outcome`](Self::change_outcome) has recognized its final event. So one fixed
-    /// request ID suffices.
-    fn change_request(&self, change: &Change) -> Option<Self::Request> {
-        let _ = change;
-        None
-    }
-
-    /// The outcome in the final event of a [`change_request`](Self::change_request), or `None` for
-    /// any other event. The environment does not deliver that event to the client.
-    ///
-    /// On success, the outcome is the new node ID for [`Change::Reserve`], and an arbitrary ID for
-    /// other changes. On failure, it is the reason why the change is not known to be committed.
-    fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
-        let _ = event;
-        None
-    }
 }
 
 /// One input of a [`Process`].
@@ -248,6 +191,21 @@ pub enum Input<P: Process> {
     /// Local time has reached the deadline.
     #[doc(alias("Timer", "Tick"))]
     Wake,
+}
+
+impl<P: Process> Input<P> {
+    /// The same input for another process with the same messages and requests, such as the one
+    /// inside a wrapper. [`forward_process!`](crate::forward_process) has an example.
+    #[inline]
+    pub fn cast<Q: Process<Message = P::Message, Request = P::Request>>(self) -> Input<Q> {
+        match self {
+            Self::Start => Input::Start,
+            Self::Message { from, message } => Input::Message { from, message },
+            Self::Request(request) => Input::Request(request),
+            Self::Durable(token) => Input::Durable(token),
+            Self::Wake => Input::Wake,
+        }
+    }
 }
 
 impl<P: Process> Clone for Input<P>

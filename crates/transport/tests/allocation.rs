@@ -40,14 +40,7 @@ impl<P: Process> Process for PassThrough<P> {
     type Record = P::Record;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
-        cx.nested(&mut self.effects, |cx| self.inner.step(input, cx));
+        cx.nested(&mut self.effects, |cx| self.inner.step(input.cast(), cx));
         for effect in self.effects.drain() {
             cx.forward(effect);
         }

@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use transport::cluster::Cluster;
-use transport::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE, Scripted};
+use transport::environment::{
+    Change, ClusterIdentity, ClusterVersions, Disk, INPUTS_PER_WAKE, Managed, Management, Peers,
+    Scripted,
+};
 use transport::groups::{Config, Event, GroupId, Groups, Message, Record, Refusal, Request};
 use transport::{
     Context, Driver, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
@@ -55,6 +58,8 @@ impl Process for TestNode {
     type Request = Action;
     type Event = u64;
     type Record = u64;
+
+    const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -107,9 +112,29 @@ impl Process for TestNode {
     fn shut_down(&mut self, queued: Vec<Action>, cx: &mut Context<'_, Self>) {
         cx.emit_early(queued.len() as u64);
     }
+}
 
-    fn rules(&self) -> ClusterVersions {
-        ClusterVersions { stated: u32::from(!self.written.is_empty()), begun: 0 }
+impl Managed for TestNode {
+    const CLUSTER_VERSION: u32 = 1;
+
+    fn cluster_versions(&self) -> ClusterVersions {
+        ClusterVersions { advertised: u32::from(!self.written.is_empty()), active: 0 }
+    }
+
+    fn cluster_identity(&self) -> Option<ClusterIdentity> {
+        None
+    }
+
+    fn peers(&self) -> Option<Peers> {
+        None
+    }
+
+    fn change_request(&self, _: &Change) -> Option<Self::Request> {
+        None
+    }
+
+    fn change_outcome(_: &Self::Event) -> Option<Result<NodeId, String>> {
+        None
     }
 }
 
@@ -246,9 +271,9 @@ fn groups_share_limits_and_cluster_version() {
 
     step(&mut node, Request::Open { group: B, config: () });
     assert!([A, B].iter().all(|&group| node.get(group).unwrap().bytes_max == 968));
-    assert_eq!(node.rules(), ClusterVersions::default());
+    assert_eq!(node.cluster_versions(), ClusterVersions::default());
     step(&mut node, Request::Ask { group: B, request: Action::Write(7) });
-    assert_eq!(node.rules(), ClusterVersions { stated: 1, begun: 0 });
+    assert_eq!(node.cluster_versions(), ClusterVersions { advertised: 1, active: 0 });
 }
 
 #[test]

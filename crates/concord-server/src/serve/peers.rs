@@ -4,8 +4,9 @@
 use raft_core::{Index, Members};
 use redis_machine::{Member, Node, Server};
 use runtime::Status;
+use transport::NodeId;
+use transport::environment::Managed;
 use transport::internal::SortedSet;
-use transport::{NodeId, Process as _};
 
 use crate::journal::{Journal, Level};
 
@@ -82,7 +83,9 @@ impl Peers {
             return;
         }
         if self.awaited.is_empty() {
-            let has_log = server.runtime().inspect(|node| node.standing().is_founded);
+            let has_log = server
+                .runtime()
+                .inspect(|node| node.cluster_identity().is_some_and(|it| it.has_log));
             self.had_log = has_log == Some(true);
         }
         self.awaited.clone_from(&status.awaited);

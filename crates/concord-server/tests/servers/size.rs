@@ -66,7 +66,7 @@ fn lru_eviction_keeps_recently_used_keys() {
         let info = Client::connect(port)?.call_bulk(&["INFO", "raft"])?;
         Some(info.contains(&format!(
             "raft_rules:{}",
-            <redis_machine::Node as transport::Process>::RULES
+            <redis_machine::Node as transport::environment::Managed>::CLUSTER_VERSION
         )))
     };
     while is_version_active() != Some(true) {

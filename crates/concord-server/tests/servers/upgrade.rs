@@ -207,7 +207,7 @@ fn rolling_upgrade_keeps_data_in_any_order() {
         write(port, &mut keys);
         let first = port + order[0] as u16;
         let old_version = cluster_version(first);
-        let newest = <redis_machine::Node as transport::Process>::RULES;
+        let newest = <redis_machine::Node as transport::environment::Managed>::CLUSTER_VERSION;
         let (mut calls, mut blocked) = (0, None);
 
         for (step, node) in order.into_iter().enumerate() {

@@ -67,14 +67,7 @@ impl Process for Lossy {
     type Record = Record<u64>;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
-        self.call(cx, |raft, cx| raft.step(input, cx));
+        self.call(cx, |raft, cx| raft.step(input.cast(), cx));
         self.check_recovery();
 
         if cx.choose(self.period) == 0 {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use raft_core::{Batch, Index, Record};
 use redis_machine::{Calls, Command, Event, Message, Node, NodeConfig, Refusal, Request, Verdict};
 use transport::cluster::Cluster;
-use transport::{FinalEvent, NodeId, Process, Recover, RequestId};
+use transport::environment::Managed;
+use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -343,7 +344,7 @@ fn comparison_is_disabled_before_v5() {
     assert!(harness.execute(TWO, &["COMPARE"]).contains("all members must run this release"));
     harness.run(5);
     assert_eq!((last(&harness), harness.verdicts().as_str()), (before, ""));
-    assert_eq!(harness.node(ONE).rules().begun, 4);
+    assert_eq!(harness.node(ONE).cluster_versions().active, 4);
 }
 
 #[test]

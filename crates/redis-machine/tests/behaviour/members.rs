@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
-use transport::environment::Change;
-use transport::{FinalEvent, NodeId, Process as _, RequestId};
+use transport::environment::{Change, Managed};
+use transport::{FinalEvent, NodeId, RequestId};
 
 const IDS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 
@@ -209,16 +209,16 @@ fn restarted_joiner_reports_post_join_membership() {
         cluster.crash(four, usize::MAX).unwrap();
         cluster.partition(&[four]);
         cluster.restart(four).unwrap();
-        let standing = cluster.process(four).unwrap().standing();
-        assert!(standing.was_member && standing.members.contains(&four), "{standing:?}");
+        let identity = cluster.process(four).unwrap().cluster_identity().unwrap();
+        assert!(identity.was_member && identity.members.contains(&four), "{identity:?}");
         // The index must be past `before`, because a peer at that index does not list this node
         // yet.
-        assert!(standing.commit > before.0 && standing.reign.is_none(), "{standing:?}");
+        assert!(identity.commit_index > before.0 && identity.leader.is_none(), "{identity:?}");
 
         cluster.heal();
         cluster.run(Duration::from_secs(2)).unwrap();
-        let standing = cluster.process(four).unwrap().standing();
-        assert!(standing.members.contains(&four) && standing.reign.is_some(), "{standing:?}");
+        let identity = cluster.process(four).unwrap().cluster_identity().unwrap();
+        assert!(identity.members.contains(&four) && identity.leader.is_some(), "{identity:?}");
     }
 }
 
@@ -234,9 +234,9 @@ fn joiner_is_member_only_after_commit() {
 
     let is_member = |cluster: &Cluster<Node>| {
         let node = cluster.process(four).unwrap();
-        let standing = node.standing();
-        assert!(!standing.was_member || standing.commit >= learned.0, "{standing:?}");
-        standing.was_member
+        let identity = node.cluster_identity().unwrap();
+        assert!(!identity.was_member || identity.commit_index >= learned.0, "{identity:?}");
+        identity.was_member
     };
     cluster.run_until(is_member).unwrap();
 }
@@ -260,7 +260,7 @@ fn restarted_node_discards_uncommitted_membership() {
     cluster.crash(one, usize::MAX).unwrap();
     execute(&mut cluster, two, &["GET", "n"]);
     cluster.restart(one).unwrap();
-    assert!(cluster.process(one).unwrap().standing().commit >= change.0);
+    assert!(cluster.process(one).unwrap().cluster_identity().unwrap().commit_index >= change.0);
 
     cluster.heal();
     cluster.run(Duration::from_secs(2)).unwrap();
@@ -269,6 +269,6 @@ fn restarted_node_discards_uncommitted_membership() {
         node.raft().commit_index() < change,
         "the commit index should be below the discarded change"
     );
-    let standing = node.standing();
-    assert!(standing.members.len() == 3 && standing.reign.is_some(), "{standing:?}");
+    let identity = node.cluster_identity().unwrap();
+    assert!(identity.members.len() == 3 && identity.leader.is_some(), "{identity:?}");
 }

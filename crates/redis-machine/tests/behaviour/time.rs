@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
-use transport::{NodeId, Process, RequestId, Time};
+use transport::environment::Managed;
+use transport::{NodeId, RequestId, Time};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The correct Unix time at which the cluster starts, in seconds.
@@ -73,7 +74,7 @@ fn make_leader(cluster: &mut Cluster<Node>, id: NodeId) {
 #[test]
 fn ttl_is_stable_across_skewed_leaders() {
     let mut cluster = cluster([0, 400, -400]);
-    assert!(IDS.iter().all(|&id| node(&cluster, id).machine().rules().0 == Node::RULES));
+    assert!(IDS.iter().all(|&id| node(&cluster, id).machine().rules().0 == Node::CLUSTER_VERSION));
     make_leader(&mut cluster, IDS[0]);
     execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "60000"]);
 
@@ -236,7 +237,7 @@ fn log_uses_wall_clock_until_upgrade() {
     IDS.into_iter().for_each(|id| cluster.set_wall(id, wall(0, 9)));
     let left = number(&execute(&mut cluster, IDS[1], &["PTTL", "lock"]));
     assert!(left > HOUR.as_millis() as i64 - 10_000, "{left} ms left");
-    assert_eq!(node(&cluster, IDS[0]).machine().rules().0, Node::RULES);
+    assert_eq!(node(&cluster, IDS[0]).machine().rules().0, Node::CLUSTER_VERSION);
 }
 
 // `SUBSCRIBE` and backups begin with this read, which the log cannot execute.

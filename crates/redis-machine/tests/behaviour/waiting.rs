@@ -16,7 +16,7 @@ impl Queue {
     fn new() -> Self {
         let config = |id| NodeConfig::new(raft_core::Config::new(id, IDS).unwrap());
         let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
-        let rules = <Node as transport::Process>::RULES;
+        let rules = <Node as transport::environment::Managed>::CLUSTER_VERSION;
         let is_upgraded = |cluster: &Cluster<Node>| {
             IDS.iter().all(|&id| cluster.process(id).unwrap().machine().rules().0 == rules)
         };

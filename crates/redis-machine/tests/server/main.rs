@@ -93,7 +93,7 @@ impl TestServer {
 
     /// Waits until the newest cluster version is in force.
     fn wait_for_upgrade(&self) {
-        let newest = <redis_machine::Node as transport::Process>::RULES;
+        let newest = <redis_machine::Node as transport::environment::Managed>::CLUSTER_VERSION;
         self.wait_for(&format!("raft_rules:{newest}\r\n"));
     }
 

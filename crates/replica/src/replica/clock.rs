@@ -21,7 +21,7 @@ use raft_core::Batch;
 use transport::{Context, Process, Time};
 
 use super::Replica;
-use crate::{Machine, Rule};
+use crate::{Machine, VersionStep};
 
 /// The clock that gives the log time.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -84,7 +84,8 @@ impl<M: Machine, W> Replica<M, W> {
 
         // A blank entry has no commands, so it passes the second test too.
         let is_own = self.leads() && batch.term() == self.raft.term();
-        let is_version_report = |command| matches!(M::said(command), Some(Rule::Known { .. }));
+        let is_version_report =
+            |command| matches!(M::version_step(command), Some(VersionStep::Supported { .. }));
         let continues = is_own || batch.entries().iter().all(is_version_report);
 
         let own = if continues { self.clock.read(cx.now()) } else { None };
@@ -95,6 +96,6 @@ impl<M: Machine, W> Replica<M, W> {
     /// applied an entry of its own term. Valid only on the leader.
     pub(super) fn is_behind(&self) -> bool {
         !self.applier.has_reached_term(self.raft.term())
-            && (self.machine.known_rules() > 0 || self.machine.time().is_some())
+            && (self.machine.supported_version() > 0 || self.machine.time().is_some())
     }
 }

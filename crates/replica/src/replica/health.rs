@@ -250,7 +250,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Names the members that are down, and so delay a new version.
     fn version_alert(&self, now: Time) -> Option<Warning> {
-        let current = self.machine.rules();
+        let current = self.machine.cluster_version();
         let next = current + 1;
         let mut down = self.silent(DOWNTIME_MAX, now);
 

@@ -13,7 +13,7 @@
 use alloc::vec::Vec;
 
 use raft_core::{Index, Members, Raft};
-use transport::environment::{BootstrapConfig, ClusterIdentity};
+use transport::environment::{ClusterIdentity, Leader};
 
 use super::Replica;
 use crate::{Config, Machine};
@@ -56,7 +56,7 @@ impl Identity {
     }
 
     /// The view that peers compare with theirs.
-    pub(super) fn standing<T>(&self, raft: &Raft<T>) -> ClusterIdentity {
+    pub(super) fn view<T>(&self, raft: &Raft<T>) -> ClusterIdentity {
         let commit = raft.commit_index();
         // After a restart, the commit index may predate this node's addition. Until it reaches the
         // recovered membership entry, or what a truncation has left, use the latest membership.
@@ -74,24 +74,18 @@ impl Identity {
         let leader = if uses_recovered { None } else { raft.leader() };
         ClusterIdentity {
             // A replica has no cluster ID. A wrapping process may set one.
-            cluster: 0,
+            cluster_id: None,
             members: members.map_or(Vec::new(), Members::ids),
-            is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
+            has_log: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
             // With a lower index, a member that is behind could take this node for a removed one.
-            commit: commit.max(recovered_index).0,
-            reign: leader.map(|leader| (raft.term().0, leader)),
+            commit_index: commit.max(recovered_index).0,
+            leader: leader.map(|id| Leader { term: raft.term().0, id }),
             was_member: self.was_member || is_member,
+            initial_members: raft.initial_members().map_or(Vec::new(), Members::ids),
+            configured_members: raft.config().voters().to_vec(),
+            waits_for_all: self.waits_for_initial_members,
+            backup: None,
         }
-    }
-
-    /// How the cluster was bootstrapped. Nodes with different initial members must stay apart.
-    pub(super) fn founding<T>(&self, raft: &Raft<T>) -> BootstrapConfig {
-        let initial_members = raft.initial_members().map_or(Vec::new(), Members::ids);
-        BootstrapConfig::new(
-            initial_members,
-            raft.config().voters().to_vec(),
-            self.waits_for_initial_members,
-        )
     }
 }
 

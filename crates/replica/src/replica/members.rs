@@ -65,7 +65,7 @@ impl<M: Machine, W> Replica<M, W> {
             .is_some_and(|members| members.is_voter(id) || members.learners().contains(&id))
     }
 
-    /// The members in the order of their IDs, for [`Process::peers`](transport::Process::peers) of
+    /// The members in the order of their IDs, for [`Managed::peers`](transport::environment::Managed::peers) of
     /// a wrapping process. The wrapper adds the addresses, from its state and the
     /// [entries](Self::unapplied_addresses) that follow it.
     #[must_use]

@@ -320,7 +320,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Allows a version once all members are live and support it, and waits until it is in force.
     fn decide_raise(&mut self, version: u32, probe: &Probe) -> Decision {
-        if self.machine.rules() >= version && !self.machine.awaits_all_members() {
+        if self.machine.cluster_version() >= version && !self.machine.awaits_all_members() {
             // Nothing is left to raise, so no member is probed. The request is still recorded for a
             // wrapping process that has a version of its own, but does not implement
             // `awaits_all_members`. It reads `may_raise_version`, and checks the members itself.
@@ -342,7 +342,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// The members that have not reported support for a version, or were rolled back since.
     pub(super) fn lacking_support(&self, version: u32) -> Vec<NodeId> {
-        let unreported = if self.machine.rules() >= version {
+        let unreported = if self.machine.cluster_version() >= version {
             Vec::new()
         } else if self.has_pending_version() {
             self.holding_back(version)

@@ -19,8 +19,8 @@ use super::{
 use crate::config::LogSize;
 use crate::message::Wire;
 use crate::routes::{Routes, Sweep, Timeouts};
-use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
+use crate::versions::Agreement;
 use crate::{Config, Machine};
 
 /// The state that a machine has kept across the restart.

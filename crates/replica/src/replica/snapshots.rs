@@ -1,7 +1,7 @@
 //! Snapshots of a state in memory: the node writes its own to the log chunk by chunk, and loads
 //! those that Raft delivers. `storage` handles a state on disk.
 //!
-//! The machine either returns the chunks itself ([`Machine::part`]), or returns the whole snapshot,
+//! The machine either returns the chunks itself ([`Machine::next_chunk`]), or returns the whole snapshot,
 //! which is then split here.
 //!
 //! # Invariant
@@ -80,7 +80,7 @@ impl<M: Machine, W> Replica<M, W> {
     /// Gives up the snapshot that is being written, because Raft has rejected a chunk.
     pub(super) fn abandon_snapshot(&mut self) {
         self.snapshots.unwritten.clear();
-        self.machine.thaw();
+        self.machine.abandon_snapshot();
     }
 
     /// Loads a chunk of the snapshot that ends with the entry `index`.
@@ -136,7 +136,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
 
         let is_first = action == SnapshotAction::Begin;
-        let (commands, is_last) = self.machine.part(is_first).unwrap_or_else(|| {
+        let (commands, is_last) = self.machine.next_chunk(is_first).unwrap_or_else(|| {
             if is_first {
                 self.snapshots.begin_splitting(self.machine.snapshot());
             }

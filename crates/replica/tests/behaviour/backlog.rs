@@ -90,14 +90,14 @@ impl Machine for Sum {
     fn snapshot(&self) -> Vec<u64> {
         unreachable!("snapshots are incremental")
     }
-    fn part(&mut self, is_first: bool) -> Option<(Vec<u64>, bool)> {
+    fn next_chunk(&mut self, is_first: bool) -> Option<(Vec<u64>, bool)> {
         if is_first {
             self.parts = vec![self.sum, 0, 0];
         }
         let part = self.parts.pop().expect("the snapshot was not abandoned");
         Some((vec![part], self.parts.is_empty()))
     }
-    fn thaw(&mut self) {
+    fn abandon_snapshot(&mut self) {
         self.parts.clear();
     }
     fn wants_snapshot(&self) -> bool {

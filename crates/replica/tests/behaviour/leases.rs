@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core::{Command, Index, Raft};
-use replica::{Config, Event, Machine, Plan, Request, Routed, Rule};
+use replica::{Config, Event, Machine, Plan, Request, Routed, VersionStep};
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{NodeId, RequestId, Time};
@@ -24,13 +24,13 @@ struct Lock {
 enum Op {
     Acquire(u64),
     Transfer(NodeId),
-    Version(Rule),
+    Version(VersionStep),
 }
 
 #[derive(Clone, Debug)]
 enum Entry {
     At { now: Time, owner: Option<u64> },
-    Version(Rule),
+    Version(VersionStep),
 }
 
 impl Command for Entry {}
@@ -44,7 +44,7 @@ impl Machine for Lock {
         match *op {
             Op::Acquire(owner) => Plan::Write(Entry::At { now, owner: Some(owner) }),
             Op::Transfer(to) => Plan::Transfer(Some(to), None),
-            Op::Version(rule) => Plan::Write(Entry::Version(rule)),
+            Op::Version(step) => Plan::Write(Entry::Version(step)),
         }
     }
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<Option<u64>> {
@@ -73,14 +73,14 @@ impl Machine for Lock {
     fn clear(&mut self) {
         unreachable!("the log stays short")
     }
-    fn known_rules(&self) -> u32 {
+    fn supported_version(&self) -> u32 {
         self.supported_version
     }
-    fn rule(rule: Rule) -> Option<Op> {
-        Some(Op::Version(rule))
+    fn version_request(step: VersionStep) -> Option<Op> {
+        Some(Op::Version(step))
     }
-    fn said(entry: &Entry) -> Option<Rule> {
-        if let Entry::Version(rule) = entry { Some(*rule) } else { None }
+    fn version_step(entry: &Entry) -> Option<VersionStep> {
+        if let Entry::Version(step) = entry { Some(*step) } else { None }
     }
 }
 

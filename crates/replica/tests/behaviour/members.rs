@@ -7,11 +7,12 @@ use raft_core::{Command, Index, Raft};
 use replica::ClusterChange::{AddLearner, Join, Promote, RaiseVersion, Remove, Transfer};
 use replica::{
     ChangeReply, ClusterChange, Config, Event, Machine, Message, MessageOf, Plan, Readiness,
-    Rejection, Released, Request, Routed, Rule, StartupPhase, StartupQueue,
+    Rejection, Released, Request, Routed, StartupPhase, StartupQueue, VersionStep,
 };
 use testkit::links::{Links, Shape, Sharing};
 use transport::cluster::Cluster;
-use transport::{NodeId, Process, RequestId, Time};
+use transport::environment::Managed;
+use transport::{NodeId, RequestId, Time};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -33,7 +34,7 @@ struct Counter {
 enum Call {
     Count,
     Address,
-    Rule(Rule),
+    Version(VersionStep),
     Change(ClusterChange),
     /// A transfer that the machine plans itself.
     Resign,
@@ -56,7 +57,7 @@ impl Machine for Counter {
 
     fn apply(&mut self, _: Index, call: &Call) -> Option<Self::Reply> {
         match call {
-            Call::Rule(Rule::Begins { rules, .. }) => self.version = *rules,
+            Call::Version(VersionStep::Activated { version, .. }) => self.version = *version,
             Call::Count => self.count += 1,
             _ => {}
         }
@@ -81,20 +82,20 @@ impl Machine for Counter {
         self.diverged.contains(&node)
     }
 
-    fn known_rules(&self) -> u32 {
+    fn supported_version(&self) -> u32 {
         self.supported
     }
 
-    fn rules(&self) -> u32 {
+    fn cluster_version(&self) -> u32 {
         self.version
     }
 
-    fn rule(rule: Rule) -> Option<Call> {
-        Some(Call::Rule(rule))
+    fn version_request(step: VersionStep) -> Option<Call> {
+        Some(Call::Version(step))
     }
 
-    fn said(call: &Call) -> Option<Rule> {
-        if let Call::Rule(rule) = call { Some(*rule) } else { None }
+    fn version_step(call: &Call) -> Option<VersionStep> {
+        if let Call::Version(step) = call { Some(*step) } else { None }
     }
 }
 
@@ -295,10 +296,10 @@ fn uncommitted_addition_does_not_count_after_restart() {
     test.crash(SPARE);
     test.0.restart(SPARE).unwrap();
     assert_eq!(test.node(SPARE).raft().members().unwrap().learners(), [SPARE]);
-    assert!(!test.node(SPARE).standing().was_member);
+    assert!(!test.node(SPARE).cluster_identity().unwrap().was_member);
 
     test.run(2 * SECOND);
-    assert!(test.node(SPARE).standing().was_member);
+    assert!(test.node(SPARE).cluster_identity().unwrap().was_member);
 }
 
 #[test]

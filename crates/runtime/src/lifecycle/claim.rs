@@ -95,7 +95,7 @@ impl Claim {
         required_backup: Option<NonZeroU64>,
         peer: NodeId,
     ) -> Self {
-        let ClusterIdentity { members, is_founded: has_log, was_member, .. } = cluster_view;
+        let ClusterIdentity { members, has_log, was_member, .. } = cluster_view;
         let stage = if members.is_empty() || *has_log && !was_member {
             Stage::Silent
         } else if *has_log {
@@ -108,9 +108,9 @@ impl Claim {
 
         Self {
             stage,
-            logged_id: NonZeroU64::new(cluster_view.cluster),
+            logged_id: cluster_view.cluster_id,
             list: checksum(members) ^ zero_as_none::encode(required_backup),
-            commit: cluster_view.commit,
+            commit: cluster_view.commit_index,
             leadership: Leadership::of(cluster_view),
             has_peer: members.contains(&peer),
             is_alone: members.len() == 1,

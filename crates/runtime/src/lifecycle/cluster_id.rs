@@ -3,7 +3,7 @@
 //!
 //! | value | source | available |
 //! |---|---|---|
-//! | the origin | a checksum of the members in the first entry of the log, or the fingerprint of the backup that replaces that entry (`Process::founding`) | as soon as the node has a log |
+//! | the origin | a checksum of the members in the first entry of the log, or the fingerprint of the backup that replaces that entry (`ClusterIdentity::backup`) | as soon as the node has a log |
 //! | a random ID | one leader | some seconds after all members have first followed the same leader |
 //!
 //! Neither value needs its own log entry, so both exist for every process that reports its members.
@@ -28,7 +28,7 @@ use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
-use transport::environment::ClusterIdentity;
+use transport::environment::{ClusterIdentity, Leader};
 use transport::internal::SortedMap;
 
 use super::zero_as_none::{self, at_least_one};
@@ -111,7 +111,7 @@ impl Origin {
 
 impl Leadership {
     pub(super) fn of(cluster_view: &ClusterIdentity) -> Option<Self> {
-        cluster_view.reign.map(|(term, leader)| Self { term, leader })
+        cluster_view.leader.map(|Leader { term, id }| Self { term, leader: id })
     }
 }
 
@@ -159,15 +159,15 @@ impl Agreement {
         &mut self,
         node: NodeId,
         cluster_view: &ClusterIdentity,
-        initial_members: &[NodeId],
         random: impl FnOnce() -> u64,
     ) {
+        let initial_members = &cluster_view.initial_members;
         if !initial_members.is_empty() {
             self.id.origin = Some(at_least_one(checksum(initial_members)));
         }
 
         let Some(leadership) = Leadership::of(cluster_view) else { return };
-        let may_generate = leadership.leader == node && cluster_view.commit > 0;
+        let may_generate = leadership.leader == node && cluster_view.commit_index > 0;
         if !may_generate || self.id.random.is_some() {
             return;
         }
@@ -229,14 +229,14 @@ mod tests {
                     0 if step < 100 => newest = (newest.0 + 1, members[index]),
                     0 | 1 => *view = newest,
                     2 => {
-                        let (members, reign) = (members.to_vec(), Some(*view));
+                        let (term, id) = *view;
                         let cluster_view = ClusterIdentity {
-                            members,
-                            commit: 1,
-                            reign,
+                            members: members.to_vec(),
+                            commit_index: 1,
+                            leader: Some(Leader { term, id }),
                             ..ClusterIdentity::default()
                         };
-                        agreement.update(NodeId(index as u32), &cluster_view, &[], || {
+                        agreement.update(NodeId(index as u32), &cluster_view, || {
                             generated += 1;
                             generated
                         });

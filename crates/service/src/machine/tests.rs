@@ -246,9 +246,12 @@ fn command_is_rejected_before_its_version() {
 fn cluster_version_never_exceeds_session_version() {
     let mut log = Log::new();
     assert_eq!(log.open(1, 1), Outcome::Opened(2));
-    assert_eq!((log.apply(Action::Upgrade(2)), log.machine.rules()), (None, 1));
+    assert_eq!((log.apply(Action::Upgrade(2)), log.machine.cluster_version()), (None, 1));
     assert_eq!(log.open(2, 2), Outcome::Opened(4));
-    assert_eq!((log.apply(Action::Upgrade(2)), log.machine.rules()), (Some(Outcome::Done), 2));
+    assert_eq!(
+        (log.apply(Action::Upgrade(2)), log.machine.cluster_version()),
+        (Some(Outcome::Done), 2)
+    );
     assert_eq!(log.open(4, 1), Outcome::Version(2));
 }
 
@@ -276,7 +279,7 @@ fn halted_machine_neither_applies_nor_snapshots() {
     log.load(&earlier);
     assert!(matches!(log.machine.halt(), Some(Halt::Undecodable { index: 3, .. })));
     assert_eq!((log.sum(), log.machine.applied), (5, 2));
-    assert_eq!(log.machine.part(true), Some((vec![Entry::NoSnapshot], true)));
+    assert_eq!(log.machine.next_chunk(true), Some((vec![Entry::NoSnapshot], true)));
 }
 
 #[test]

@@ -380,8 +380,8 @@ fn rollback_within_term_blocks_upgrade() {
 
     test.restart::<New>(canary);
     assert_eq!(
-        test.cluster.running(canary).unwrap().rules(),
-        ClusterVersions { stated: 1, begun: 1 }
+        test.cluster.running(canary).unwrap().cluster_versions(),
+        ClusterVersions { advertised: 1, active: 1 }
     );
     test.restart::<Old>(canary);
     test.restart::<New>(last);

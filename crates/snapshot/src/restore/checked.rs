@@ -171,13 +171,7 @@ impl<P: Process> Process for CheckedRestore<P> {
     transport::forward_process!(process: Restored<P>, except fit);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
+        let input = input.cast();
 
         let checked = |record| CheckedRecord { id: self.id, record };
         cx.nested_wrapping(&mut self.effects, self.verifier, checked, |cx| {

@@ -1,7 +1,7 @@
 //! The generic wrappers forward the environment's calls to the inner process, and return its
 //! results.
 //!
-//! The expected calls are read from the definitions of `Process` and `Recover`. So a new provided
+//! The expected calls are read from the definitions of `Process`, `Recover` and `Managed`. So a new
 //! item fails the test until `forwarded` observes it through every wrapper.
 
 use std::cell::Cell;
@@ -16,7 +16,7 @@ use snapshot::trace::{Traced, TracedConfig};
 use snapshot::verify::Journaled;
 use snapshot::{SnapshotConfig, SnapshotId, SnapshotRequest, Snapshotting};
 use transport::environment::{
-    BootstrapConfig, Change, ClusterIdentity, ClusterVersions, EncodingError, Peers,
+    Change, ClusterIdentity, ClusterVersions, EncodingError, Managed, Management, Peers,
 };
 use transport::groups::{self, GroupId, Groups};
 use transport::{
@@ -46,7 +46,7 @@ impl Process for Probe {
     type Event = NodeId;
     type Record = u8;
 
-    const RULES: u32 = 7;
+    const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Start | Input::Request(_) = input {
@@ -74,17 +74,17 @@ impl Process for Probe {
     fn shut_down(&mut self, queued: Vec<NodeId>, cx: &mut Context<'_, Self>) {
         queued.into_iter().for_each(|node| cx.emit_early(node));
     }
+}
 
-    fn rules(&self) -> ClusterVersions {
-        ClusterVersions { stated: 7, begun: 6 }
+impl Managed for Probe {
+    const CLUSTER_VERSION: u32 = 7;
+
+    fn cluster_versions(&self) -> ClusterVersions {
+        ClusterVersions { advertised: 7, active: 6 }
     }
 
-    fn standing(&self) -> ClusterIdentity {
-        ClusterIdentity { cluster: 5, ..ClusterIdentity::default() }
-    }
-
-    fn founding(&self) -> BootstrapConfig {
-        BootstrapConfig::new(vec![ID], vec![ID], false)
+    fn cluster_identity(&self) -> Option<ClusterIdentity> {
+        Some(ClusterIdentity { initial_members: vec![ID], ..ClusterIdentity::default() })
     }
 
     fn peers(&self) -> Option<Peers> {
@@ -117,9 +117,11 @@ impl Recover for Probe {
     }
 }
 
-/// The items of both traits that a wrapper could leave at their defaults.
+/// The items of the three traits that a wrapper could fail to forward.
 fn provided_items() -> BTreeSet<&'static str> {
-    let mut lines = include_str!("../../../transport/src/process.rs").lines();
+    let process = include_str!("../../../transport/src/process.rs");
+    let management = include_str!("../../../transport/src/environment/management.rs");
+    let mut lines = process.lines().chain(management.lines());
     let mut items = BTreeSet::new();
     while lines.any(|line| line.starts_with("pub trait ")) {
         for line in lines.by_ref().take_while(|&line| line != "}") {
@@ -128,8 +130,8 @@ fn provided_items() -> BTreeSet<&'static str> {
         }
     }
 
-    // The compiler requires the first three, and `resume` only calls `recover`.
-    for item in ["step", "deadline", "recover", "resume"] {
+    // The compiler requires the first three. The others only lead to further items.
+    for item in ["step", "deadline", "recover", "resume", "MANAGEMENT"] {
         assert!(items.remove(item), "`{item}` was not found");
     }
     items
@@ -157,12 +159,11 @@ fn forwarded<W: Recover>(
 
     let wrapper = driver.process();
     assert_eq!(wrapper.deadline(), Some(DEADLINE), "the inner timer would never fire");
-    check("RULES", W::RULES == Probe::RULES);
-    check("rules", wrapper.rules() == probe.rules());
-    check("standing", wrapper.standing() == probe.standing());
-    check("founding", wrapper.founding() == probe.founding());
-    check("peers", wrapper.peers() == probe.peers());
-    check("change_request", wrapper.change_request(&Change::Remove(ID)).is_some());
+    check("CLUSTER_VERSION", Management::<W>::CLUSTER_VERSION == Probe::CLUSTER_VERSION);
+    check("cluster_versions", Management::cluster_versions(wrapper) == probe.cluster_versions());
+    check("cluster_identity", Management::cluster_identity(wrapper) == probe.cluster_identity());
+    check("peers", Management::peers(wrapper) == probe.peers());
+    check("change_request", Management::change_request(wrapper, &Change::Remove(ID)).is_some());
 
     let mut log = Vec::new();
     for effect in iter::from_fn(|| driver.next_effect().unwrap()) {
@@ -174,7 +175,10 @@ fn forwarded<W: Recover>(
     driver.durable(log.last().unwrap().token, Time::ZERO).unwrap();
     let events = driver.shut_down(vec![request(ID)], Time::ZERO).events;
     check("shut_down", events.len() == 1);
-    check("change_outcome", events.first().and_then(W::change_outcome) == Some(Ok(ID)));
+    check(
+        "change_outcome",
+        events.first().and_then(Management::<W>::change_outcome) == Some(Ok(ID)),
+    );
 
     W::recover_from(&config, &mut log.into_iter()).unwrap();
     check("recover_from", probe.0.streamed.take() == [1, 2, 1, 2]);
@@ -208,7 +212,7 @@ fn every_wrapper_forwards_every_provided_item() {
 
     // Groups have no common membership, and keep their live records in memory anyway.
     let per_group =
-        ["standing", "founding", "peers", "change_request", "change_outcome", "recover_from"];
+        ["cluster_identity", "peers", "change_request", "change_outcome", "recover_from"];
     let group = GroupId(1);
     let config = |probe| groups::Config::new([(group, probe)]);
     let request = |request| groups::Request::Ask { group, request };

@@ -183,7 +183,8 @@
 //! version, which in a new cluster takes one round trip, and stays in force across restarts and
 //! outages. Until then the store writes and sends only what nodes of version 0 can read: updates
 //! have no context, every type is deleted as if it had no reset, and tokens only grow.
-//! [`Process::rules`](transport::Process::rules) reports the version in force.
+//! [`Managed::cluster_versions`](transport::environment::Managed::cluster_versions) reports the
+//! version in force.
 //!
 //! In a tuple or `BTreeMap`, a context or a reset may also cancel an update that a node of version
 //! 0 accepted before the upgrade, and that had not been replicated yet.

@@ -30,13 +30,7 @@ impl<P: Process> Process for Fitted<P> {
     type Record = P::Record;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(request),
-            Input::Durable(token) => Input::Durable(token),
-            Input::Wake => Input::Wake,
-        };
+        let input = input.cast();
 
         let mut effects = Effects::new();
         cx.nested(&mut effects, |cx| self.0.step(input, cx));

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use crate::NodeId;
 
 /// The members of a cluster and their addresses, as returned by
-/// [`Process::peers`](crate::Process::peers).
+/// [`Managed::peers`](super::Managed::peers).
 ///
 /// ```
 /// use transport::NodeId;

@@ -132,7 +132,7 @@ where
             effects: Effects::resume(durable_to),
             limits: None,
             message_limits: None,
-            rules: ClusterVersions::default(),
+            versions: ClusterVersions::default(),
             ignored: 0,
         };
 

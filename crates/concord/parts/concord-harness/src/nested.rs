@@ -8,13 +8,6 @@ where
     W: Process,
     P: Process<Message = W::Message, Request = W::Request, Event = W::Event, Record = W::Record>,
 {
-    let input = match input {
-        Input::Start => Input::Start,
-        Input::Message { from, message } => Input::Message { from, message },
-        Input::Request(request) => Input::Request(request),
-        Input::Durable(token) => Input::Durable(token),
-        Input::Wake => Input::Wake,
-    };
-    cx.nested_sharing(effects, |cx| inner.step(input, cx));
+    cx.nested_sharing(effects, |cx| inner.step(input.cast(), cx));
     effects.drain().for_each(|effect| cx.forward(effect));
 }

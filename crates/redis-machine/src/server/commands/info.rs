@@ -154,7 +154,7 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             u8::from(status.is_voter),
             list(&status.learners),
             status.rules,
-            <crate::Node as transport::Process>::RULES,
+            <crate::Node as transport::environment::Managed>::CLUSTER_VERSION,
         )?;
         health(&status, shared.runtime.is_disk_full(), text)?;
         digests(&status, text)?;

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 use redis_commands::internal::{SETTINGS, V5};
 use replica::{Released, StartupPhase};
 use runtime::Runtime;
-use transport::{NodeId, Process, RequestId, Time};
+use transport::environment::Managed;
+use transport::{NodeId, RequestId, Time};
 
 use crate::{CommandSpec, Node, Request, find_command};
 
@@ -46,7 +47,7 @@ impl Progress {
                 let state =
                     |node: &Node| (node.machine().rules().0, node.machine().keys_len() == 0);
                 match runtime.inspect(state) {
-                    Some((version, is_empty)) if version < <Node as Process>::RULES => {
+                    Some((version, is_empty)) if version < Node::CLUSTER_VERSION => {
                         Self::Upgrading { version, is_empty }
                     }
                     _ => Self::Ready,

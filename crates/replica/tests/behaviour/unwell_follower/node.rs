@@ -80,13 +80,7 @@ impl Process for Node {
     type Record = Record<Row>;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        let input = match input {
-            Input::Start => Input::Start,
-            Input::Wake => Input::Wake,
-            Input::Durable(token) => Input::Durable(token),
-            Input::Request(request) => Input::Request(request),
-            Input::Message { from, message } => Input::Message { from, message },
-        };
+        let input = input.cast();
         let host = Host(self.schedule.fault(self.replica.raft().config().id(), cx.now()));
         let applied_before = self.replica.machine().applied;
 

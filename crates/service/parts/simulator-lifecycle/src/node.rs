@@ -7,9 +7,7 @@ use std::rc::Rc;
 use raft_core::forced_recovery::Loss;
 use raft_core::{Index, Members, Term};
 use transport::driver::{Driver, Now};
-use transport::environment::{
-    BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Disk, Peers,
-};
+use transport::environment::{Change, ClusterIdentity, ClusterVersions, Disk, Management, Peers};
 use transport::{Effect, NodeId, Process, RequestId, Stored, Time, Token};
 
 use crate::{Application, Backup, Launch, Operation, Outcome, Records, StartFailure};
@@ -46,9 +44,8 @@ pub(crate) trait Node {
     fn shut_down(self: Box<Self>, now: Now) -> Vec<Output>;
 
     fn deadline(&self) -> Option<Time>;
-    fn rules(&self) -> ClusterVersions;
-    fn standing(&self) -> ClusterIdentity;
-    fn founding(&self) -> BootstrapConfig;
+    fn cluster_versions(&self) -> ClusterVersions;
+    fn cluster_identity(&self) -> ClusterIdentity;
     fn peers(&self) -> Option<Peers>;
 
     fn progress(&self) -> Progress;
@@ -172,7 +169,7 @@ impl<A: Application> Program for Installed<A> {
 
 impl<A: Application> DriverNode<A> {
     fn output_of(event: <A::Process as Process>::Event) -> Option<Output> {
-        if let Some(outcome) = A::Process::change_outcome(&event) {
+        if let Some(outcome) = Management::<A::Process>::change_outcome(&event) {
             return Some(Output::Changed(outcome));
         }
         match A::outcome(event) {
@@ -200,7 +197,7 @@ impl<A: Application> Node for DriverNode<A> {
                 return self.driver.durable(token, now).map_err(|error| error.to_string());
             }
             Input::Request(id, operation) => self.program.0.request(id, operation),
-            Input::Change(change) => process.change_request(change),
+            Input::Change(change) => Management::change_request(process, change),
             Input::Periodic(address) => A::periodic_request(process, address),
         };
         let request = request.ok_or_else(String::new)?;
@@ -243,20 +240,16 @@ impl<A: Application> Node for DriverNode<A> {
         self.driver.deadline()
     }
 
-    fn rules(&self) -> ClusterVersions {
-        self.driver.process().rules()
+    fn cluster_versions(&self) -> ClusterVersions {
+        Management::cluster_versions(self.driver.process())
     }
 
-    fn standing(&self) -> ClusterIdentity {
-        self.driver.process().standing()
-    }
-
-    fn founding(&self) -> BootstrapConfig {
-        self.driver.process().founding()
+    fn cluster_identity(&self) -> ClusterIdentity {
+        Management::cluster_identity(self.driver.process()).unwrap_or_default()
     }
 
     fn peers(&self) -> Option<Peers> {
-        self.driver.process().peers()
+        Management::peers(self.driver.process())
     }
 
     fn progress(&self) -> Progress {

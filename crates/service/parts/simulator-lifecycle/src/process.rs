@@ -80,7 +80,7 @@ pub(crate) struct Running {
     has_begun: bool,
     /// Whether the node has reported a log, whose origin is then stored.
     has_log: bool,
-    rules: ClusterVersions,
+    versions: ClusterVersions,
     sockets: BTreeMap<ConnectionId, Socket>,
     connections: BTreeMap<Socket, ConnectionId>,
     /// Outgoing messages that wait for the first handshake with their receiver.
@@ -126,7 +126,7 @@ impl Running {
             }
             (Some(node), true) => {
                 let is_linked = |peer: &u32| self.connection_to(NodeId(*peer)).is_some();
-                let members = node.standing().members;
+                let members = node.cluster_identity().members;
                 let linked: Vec<u32> = members.iter().map(|id| id.0).filter(is_linked).collect();
                 format!("{}, and reaches the nodes {linked:?}", self.watch.describe())
             }
@@ -170,7 +170,7 @@ impl Running {
     /// Refreshes the runtime's view of the node, if the node has stepped.
     fn observe(&mut self, now: Time) {
         if let Some(node) = self.node.as_ref().filter(|_| self.is_changed) {
-            self.lifecycle.observe(node.standing(), node.founding(), node.peers());
+            self.lifecycle.observe(node.cluster_identity(), node.peers());
             self.is_changed = false;
             self.observed_at = now;
         }
@@ -199,7 +199,7 @@ impl Step<'_, '_> {
             node: None,
             has_begun: false,
             has_log: false,
-            rules: ClusterVersions::default(),
+            versions: ClusterVersions::default(),
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
             held: Vec::new(),
@@ -292,7 +292,7 @@ impl Step<'_, '_> {
         let node = node.map_err(Exit::Failed)?;
 
         // A crash may have lost the first entries before their fsync.
-        if !node.standing().is_founded {
+        if !node.cluster_identity().has_log {
             volume.members = None;
         }
 
@@ -301,7 +301,7 @@ impl Step<'_, '_> {
             // No simulated fault separates a log from its `identity`, so this exit has no cause.
             return Err(loss.into());
         }
-        process.lifecycle.open(id, newest, node.standing(), node.founding(), volume)?;
+        process.lifecycle.open(id, newest, node.cluster_identity(), volume)?;
         self.env.on_recovery(self.host);
         process.node = Some(node);
         process.is_changed = true;
@@ -501,14 +501,14 @@ impl Step<'_, '_> {
     /// Lets the runtime store and report the origin, ahead of the outputs that create the log.
     fn begin_log(&mut self, process: &mut Running) -> Result<(), Exit> {
         let is_due = process.is_unchecked && !process.has_log;
-        let Some(node) = process.node.as_ref().filter(|it| is_due && it.standing().is_founded)
+        let Some(node) = process.node.as_ref().filter(|it| is_due && it.cluster_identity().has_log)
         else {
             return Ok(());
         };
         process.has_log = true;
 
         let volume = &mut self.env.machine_mut(self.host).volume;
-        process.lifecycle.begin_log(node.standing(), node.founding(), volume)?;
+        process.lifecycle.begin_log(node.cluster_identity(), volume)?;
         self.env.on_log(self.host, process.lifecycle.origin());
         while let Some(action) = process.lifecycle.next_action() {
             self.act(process, action)?;
@@ -520,9 +520,11 @@ impl Step<'_, '_> {
         let Some(node) = process.node.as_ref().filter(|_| process.has_begun) else {
             return Ok(());
         };
-        if node.rules() != process.rules {
-            process.rules = node.rules();
-            process.lifecycle.raise(process.rules, &mut self.env.machine_mut(self.host).volume)?;
+        if node.cluster_versions() != process.versions {
+            process.versions = node.cluster_versions();
+            process
+                .lifecycle
+                .raise(process.versions, &mut self.env.machine_mut(self.host).volume)?;
         }
         if std::mem::take(&mut process.is_unchecked) || self.env.machine(self.host).volume.is_full {
             self.env.on_step(self.host, &mut process.watch, &process.options, &**node);

@@ -100,7 +100,9 @@ fn restoring_node_looks_empty_before_start() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let restoring = Server::recover(&backup(file.path(), 5)(IDS[0]), Vec::new()).unwrap();
     let empty = Server::recover(&settings::<Old>(IDS[0]), Vec::new()).unwrap();
-    assert_eq!(restoring.standing(), empty.standing());
+    let mut identity = restoring.cluster_identity().unwrap();
+    assert!(identity.backup.take().is_some());
+    assert_eq!(Some(identity), empty.cluster_identity());
 }
 
 #[test]

@@ -7,7 +7,8 @@ use raft_core::forced_recovery::{ForcedRecovery, Loss};
 use raft_core::{Config, Members, Raft};
 use redis_machine::{Calls, Command, Endpoint, Event, Node, NodeConfig, Request};
 use simulator_lifecycle::{Application, Launch, Operation, Outcome, Records};
-use transport::{NodeId, Process, RequestId, Token};
+use transport::environment::Managed;
+use transport::{NodeId, RequestId, Token};
 
 /// The ID of requests whose replies are ignored.
 const FIRE_AND_FORGET: RequestId = RequestId(1 << 40);
@@ -29,7 +30,7 @@ impl Application for Server {
     }
 
     fn supported_version(&self) -> u32 {
-        Node::RULES
+        Node::CLUSTER_VERSION
     }
 
     fn peer_address(address: &str) -> String {

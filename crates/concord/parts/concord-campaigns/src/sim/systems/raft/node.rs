@@ -8,7 +8,6 @@ use std::rc::Rc;
 use concord_harness::nested;
 use kv::{Command, Event, Kv, Machine, Request};
 use raft_core::{Message, Raft, Record, RecoverError};
-use transport::environment::ClusterVersions;
 use transport::{
     Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Stored, Summary, Time,
 };
@@ -76,7 +75,6 @@ impl Process for KvNode {
     type Request = Request;
     type Event = Event;
     type Record = Record<Command>;
-    const RULES: u32 = Kv::RULES;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match self {
@@ -96,13 +94,6 @@ impl Process for KvNode {
         match self {
             Self::InMemory(kv, _) => kv.fit(limits),
             Self::OnDisk(database) => database.raft.fit(limits),
-        }
-    }
-
-    fn rules(&self) -> ClusterVersions {
-        match self {
-            Self::InMemory(kv, _) => kv.rules(),
-            Self::OnDisk(_) => ClusterVersions::default(),
         }
     }
 }

@@ -12,8 +12,8 @@ use redis_commands::internal::Layout;
 use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
-use transport::environment::Choose;
-use transport::{NodeId, Process};
+use transport::NodeId;
+use transport::environment::{Choose, Managed};
 
 use super::Redis;
 use super::operator::Action;
@@ -266,8 +266,8 @@ impl Features {
 
 /// Any cluster version before the newest. The later ones have more commands, and are more frequent.
 fn old_version(choices: &mut impl Choose) -> u32 {
-    let mut age = || choices.choose(Node::RULES.into()) as u32;
-    Node::RULES - 1 - age().min(age())
+    let mut age = || choices.choose(Node::CLUSTER_VERSION.into()) as u32;
+    Node::CLUSTER_VERSION - 1 - age().min(age())
 }
 
 pub(super) const fn raft_message(message: &Message) -> Option<&raft_core::Message<Command>> {

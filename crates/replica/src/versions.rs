@@ -1,4 +1,4 @@
-//! Cluster versions (*rules* in the API): how nodes agree on the log entry from which new behaviour
+//! Cluster versions: how nodes agree on the log entry from which new behaviour
 //! applies.
 //!
 //! Every node applies every command. So a build that adds a command or changes a result gives that
@@ -31,21 +31,21 @@ use crate::{Machine, Replica};
 
 /// A step of the cluster version agreement.
 ///
-/// A versioned machine provides both commands through [`Machine::rule`], and recognises the first
-/// in [`Machine::said`].
+/// A versioned machine provides both commands through [`Machine::version_request`], and recognises the first
+/// in [`Machine::version_step`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub enum Rule {
+pub enum VersionStep {
     /// A node supports all versions up to this one. The command changes no state.
-    Known {
+    Supported {
         /// The node.
         node: NodeId,
         /// Its newest version.
-        rules: u32,
+        version: u32,
     },
     /// All members support this version, and it takes effect.
-    Begins {
+    Activated {
         /// The version.
-        rules: u32,
+        version: u32,
         /// A random number. The first version's value can serve as the cluster ID.
         random: u64,
     },
@@ -99,16 +99,14 @@ impl Agreement {
 impl<M: Machine, W> Replica<M, W> {
     /// Whether this build supports a version that is not in force.
     pub(crate) fn has_pending_version(&self) -> bool {
-        self.machine().rules() < self.machine().known_rules()
+        self.machine().cluster_version() < self.machine().supported_version()
     }
 
     /// Records the reports (step 1) in a committed batch.
     pub(crate) fn record_version_reports(&mut self, batch: &Batch<M::Command>) {
-        for rule in batch.entries().iter().filter_map(M::said) {
-            if let Rule::Known { node, rules } = rule {
-                self.agreement
-                    .known
-                    .insert(node, VersionInTerm { term: batch.term(), version: rules });
+        for step in batch.entries().iter().filter_map(M::version_step) {
+            if let VersionStep::Supported { node, version } = step {
+                self.agreement.known.insert(node, VersionInTerm { term: batch.term(), version });
             }
         }
     }
@@ -125,23 +123,26 @@ impl<M: Machine, W> Replica<M, W> {
         }
 
         let term = self.raft.term();
-        let next = self.machine().rules() + 1;
+        let next = self.machine().cluster_version() + 1;
         let proposal = VersionInTerm { term, version: next };
-        let rule = if self.agreement.reported_term != Some(term) {
+        let step = if self.agreement.reported_term != Some(term) {
             self.agreement.reported_term = Some(term);
-            Rule::Known { node: self.raft.config().id(), rules: self.machine().known_rules() }
+            VersionStep::Supported {
+                node: self.raft.config().id(),
+                version: self.machine().supported_version(),
+            }
         } else if self.agreement.proposed != Some(proposal)
             && self.leads()
             && self.may_raise_version(next)
             && self.holding_back(next).is_empty()
         {
             self.agreement.proposed = Some(proposal);
-            Rule::Begins { rules: next, random: cx.choose(u64::MAX) }
+            VersionStep::Activated { version: next, random: cx.choose(u64::MAX) }
         } else {
             return;
         };
 
-        if let Some(ask) = M::rule(rule) {
+        if let Some(ask) = M::version_request(step) {
             self.admit(Origin::Own, ask, cx);
         }
     }
@@ -155,21 +156,24 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// The members that have not reported support for this version in the current term.
     #[must_use]
-    pub fn holding_back(&self, rules: u32) -> Vec<NodeId> {
+    pub fn holding_back(&self, version: u32) -> Vec<NodeId> {
         let mut ids = self.raft.members().map_or(Vec::new(), Members::ids);
         ids.retain(|id| {
             // A node that reported in an earlier term may have been downgraded since.
             let report = self.agreement.known.get(id);
-            report.is_none_or(|report| report.term != self.raft.term() || report.version < rules)
+            report.is_none_or(|report| report.term != self.raft.term() || report.version < version)
         });
         ids
     }
 
     /// The versions that the environment must persist and enforce.
-    pub(crate) fn stated_rules(&self) -> ClusterVersions {
+    pub(crate) fn advertised_versions(&self) -> ClusterVersions {
         // Before its report, this node has advertised no version beyond the initial one.
-        let stated =
-            if self.agreement.reported_term.is_some() { self.machine().known_rules() } else { 0 };
-        ClusterVersions { stated, begun: self.machine().rules() }
+        let advertised = if self.agreement.reported_term.is_some() {
+            self.machine().supported_version()
+        } else {
+            0
+        };
+        ClusterVersions { advertised, active: self.machine().cluster_version() }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core::{Command, Index, Raft};
-use replica::{Config, Event, Machine, Plan, Request, Routed, Rule};
+use replica::{Config, Event, Machine, Plan, Request, Routed, VersionStep};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId, Time};
 
@@ -14,7 +14,7 @@ const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 struct Sum {
     /// The newest version that this build supports.
     supported: u32,
-    rules: u32,
+    version: u32,
     cluster: u64,
     sum: u64,
 }
@@ -22,8 +22,8 @@ struct Sum {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Entry {
     Add(u64),
-    Version(Rule),
-    Load { sum: u64, rules: u32, cluster: u64 },
+    Version(VersionStep),
+    Load { sum: u64, version: u32, cluster: u64 },
 }
 
 impl Command for Entry {}
@@ -39,15 +39,15 @@ impl Machine for Sum {
 
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<u64> {
         match entry {
-            Entry::Add(number) if self.rules > 0 => self.sum += 2 * number,
+            Entry::Add(number) if self.version > 0 => self.sum += 2 * number,
             Entry::Add(number) => self.sum += number,
-            Entry::Version(Rule::Begins { rules, random }) if self.supported > 0 => {
-                self.rules = *rules;
+            Entry::Version(VersionStep::Activated { version, random }) if self.supported > 0 => {
+                self.version = *version;
                 self.cluster = if self.cluster == 0 { *random } else { self.cluster };
             }
             Entry::Version(_) => {} // An old build ignores these commands.
-            Entry::Load { sum, rules, cluster } => {
-                (self.sum, self.rules, self.cluster) = (*sum, *rules, *cluster);
+            Entry::Load { sum, version, cluster } => {
+                (self.sum, self.version, self.cluster) = (*sum, *version, *cluster);
             }
         }
         Some(self.sum)
@@ -58,27 +58,27 @@ impl Machine for Sum {
     }
 
     fn snapshot(&self) -> Vec<Entry> {
-        vec![Entry::Load { sum: self.sum, rules: self.rules, cluster: self.cluster }]
+        vec![Entry::Load { sum: self.sum, version: self.version, cluster: self.cluster }]
     }
 
     fn clear(&mut self) {
         *self = Self { supported: self.supported, ..Self::default() };
     }
 
-    fn known_rules(&self) -> u32 {
+    fn supported_version(&self) -> u32 {
         self.supported
     }
 
-    fn rules(&self) -> u32 {
-        self.rules
+    fn cluster_version(&self) -> u32 {
+        self.version
     }
 
-    fn rule(rule: Rule) -> Option<Entry> {
-        Some(Entry::Version(rule))
+    fn version_request(step: VersionStep) -> Option<Entry> {
+        Some(Entry::Version(step))
     }
 
-    fn said(entry: &Entry) -> Option<Rule> {
-        if let Entry::Version(rule) = entry { Some(*rule) } else { None }
+    fn version_step(entry: &Entry) -> Option<VersionStep> {
+        if let Entry::Version(step) = entry { Some(*step) } else { None }
     }
 }
 
@@ -119,7 +119,7 @@ fn restart_with_version(
 fn machines(cluster: &Cluster<Routed<Sum>>) -> [(u32, u64, u64); 3] {
     IDS.map(|id| {
         let machine = cluster.process(id).unwrap().machine();
-        (machine.rules, machine.cluster, machine.sum)
+        (machine.version, machine.cluster, machine.sum)
     })
 }
 
@@ -171,7 +171,7 @@ fn versions_activate_one_at_a_time() {
     let log = cluster.process(IDS[0]).unwrap().raft().log();
     let begun =
         log.batches().iter().flat_map(|batch| batch.entries()).filter_map(|entry| match entry {
-            Entry::Version(Rule::Begins { rules, .. }) => Some(*rules),
+            Entry::Version(VersionStep::Activated { version, .. }) => Some(*version),
             _ => None,
         });
     assert_eq!(begun.collect::<Vec<_>>(), [1, 2]);
