@@ -4,7 +4,7 @@
 //! |---|---|
 //! | the request is rejected | pause, then try the next reachable node that has no outstanding request |
 //! | the outcome is unknown | retry as after a rejection, if the operation is repeatable |
-//! | `patience_ns` passes | try the next node immediately, if the operation is repeatable |
+//! | `timeout_ns` passes | try the next node immediately, if the operation is repeatable |
 //! | any contacted node responds | done |
 //! | the cluster is quiescent, and every available node holds the request | give up: no response can ever arrive |
 //! | `horizon_ns` passes | give up |
@@ -166,7 +166,7 @@ impl Client {
         loop {
             if next_send.is_some_and(|at| at <= harness.now()) {
                 let is_sent = send_to_next(&mut targets, &mut turn, harness, operation)?;
-                let retry_at = harness.now().plus_nanos(settings.patience_ns);
+                let retry_at = harness.now().plus_nanos(settings.timeout_ns);
                 next_send = (is_sent && is_repeatable).then_some(retry_at);
             }
 

@@ -3,7 +3,7 @@
 //! 1. A write takes the next version above the local one, stores it, and sends it to all peers. It
 //!    completes once `write_peers` of them have stored it.
 //! 2. A read queries all peers, and returns the newest of the local value and `read_peers` replies.
-//! 3. After `patience_ns`, a request falls back to the local value or keeps waiting, as configured.
+//! 3. After `timeout_ns`, a request falls back to the local value or keeps waiting, as configured.
 //!    Without that timeout it waits forever.
 //! 4. There is no retransmission and no persistence.
 //!
@@ -35,8 +35,7 @@ pub struct SampleRules {
     /// The number of peers that a read waits for.
     pub read_peers: u32,
     /// The timeout for peer replies in nanoseconds, or `None` to wait forever.
-    #[doc(alias = "timeout_ns")]
-    pub patience_ns: Option<u64>,
+    pub timeout_ns: Option<u64>,
     /// Whether a write completes locally after the timeout.
     pub write_falls_back: bool,
     /// Whether a read returns the local value after the timeout.
@@ -298,12 +297,12 @@ impl SampleNode {
         let is_write = matches!(request, SampleRequest::Write { .. });
         let falls_back =
             if is_write { self.rules.write_falls_back } else { self.rules.read_falls_back };
-        let patience_ns = self.rules.patience_ns.filter(|_| falls_back);
+        let timeout_ns = self.rules.timeout_ns.filter(|_| falls_back);
         let pending = Pending {
             is_write,
             replied: Side::EMPTY,
             newest: self.stored,
-            expires: patience_ns.map(|patience_ns| cx.now().plus_nanos(patience_ns)),
+            expires: timeout_ns.map(|timeout_ns| cx.now().plus_nanos(timeout_ns)),
         };
         self.pending.insert(id, pending);
 

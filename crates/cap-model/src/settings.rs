@@ -9,7 +9,7 @@
 /// | `horizon_ns` | 5 s | a protocol that needs longer to recover |
 /// | `settle_ns` | 2 s | a protocol that needs longer to spread an update |
 /// | `warm_up_max_ns` | 20 s | a protocol that needs longer to reach a steady state |
-/// | `patience_ns` | 500 ms | clients that try the next node sooner, or later |
+/// | `timeout_ns` | 500 ms | clients that try the next node sooner, or later |
 /// | `pause_ns` | 20 ms | clients that wait longer after a rejection |
 /// | `events_max` | 1,000,000 | runs that take more steps |
 /// | `in_flight_max` | 100,000 | more messages in flight at a time |
@@ -34,8 +34,7 @@ pub struct Settings {
     /// The longest time that the connected cluster may take to reach a steady state.
     pub warm_up_max_ns: u64,
     /// The time that a client waits for a node before it also tries the next one.
-    #[doc(alias = "timeout_ns")]
-    pub patience_ns: u64,
+    pub timeout_ns: u64,
     /// The client's backoff after a rejection. A value of 0 is treated as 1.
     pub pause_ns: u64,
     /// The maximum number of inputs of one run.
@@ -54,7 +53,7 @@ impl Default for Settings {
             horizon_ns: 5_000_000_000,
             settle_ns: 2_000_000_000,
             warm_up_max_ns: 20_000_000_000,
-            patience_ns: 500_000_000,
+            timeout_ns: 500_000_000,
             pause_ns: 20_000_000,
             events_max: 1_000_000,
             in_flight_max: 100_000,

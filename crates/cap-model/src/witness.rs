@@ -52,7 +52,6 @@ pub struct Unanswered {
     /// The nodes that the client could reach.
     pub reach: Side,
     /// The outcome at each of these nodes, in the order in which the client tried them.
-    #[doc(alias = "attempts")]
     pub asked: Vec<NodeAttempts>,
     /// The time of the client's first request.
     pub from: Time,

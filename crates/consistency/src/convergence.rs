@@ -284,14 +284,14 @@ struct Step {
     is_write: bool,
     /// Whether it is one of the reads that must agree.
     is_selected: bool,
-    ending: TransactionOutcome,
+    outcome: TransactionOutcome,
     call: u64,
     end: u64,
 }
 
 impl Step {
     fn is_committed(&self) -> bool {
-        self.ending == TransactionOutcome::Committed
+        self.outcome == TransactionOutcome::Committed
     }
 
     const fn id(&self) -> OperationId {
@@ -309,8 +309,8 @@ fn steps(history: &Transactions) -> Result<Vec<Step>, OperationId> {
                 MicroKind::ReadUnheard => continue,
                 _ => return Err(OperationId(index)),
             };
-            let Header { session, ending, call, end_position: end, .. } = *header;
-            if is_write || ending == TransactionOutcome::Committed {
+            let Header { session, outcome, call, end_position: end, .. } = *header;
+            if is_write || outcome == TransactionOutcome::Committed {
                 steps.push(Step {
                     key: micro.key,
                     value: micro.value,
@@ -318,7 +318,7 @@ fn steps(history: &Transactions) -> Result<Vec<Step>, OperationId> {
                     session,
                     is_write,
                     is_selected: false,
-                    ending,
+                    outcome,
                     call: call.position,
                     end,
                 });
@@ -338,12 +338,12 @@ struct Key<'a> {
 impl Key<'_> {
     fn writes(&self) -> impl Iterator<Item = &Step> {
         let writes = self.steps.iter().filter(|it| it.is_write);
-        writes.filter(|it| it.ending != TransactionOutcome::Aborted)
+        writes.filter(|it| it.outcome != TransactionOutcome::Aborted)
     }
 
     /// Whether no operation writes the key from `quiet_from` on.
     fn is_quiet(&self, is_inferred: bool) -> bool {
-        self.writes().all(|write| match write.ending {
+        self.writes().all(|write| match write.outcome {
             TransactionOutcome::Committed => write.end < self.quiet_from,
             _ => !is_inferred && write.call < self.quiet_from,
         })

@@ -16,12 +16,10 @@ pub trait Clients<P: Process>: Clone + Eq + Hash {
     fn offers(&self) -> Vec<(NodeId, P::Request)>;
 
     /// Called when the request at this index of [`offers`](Self::offers) reaches its node.
-    #[doc(alias = "on_request")]
-    fn asked(&mut self, index: usize);
+    fn on_request(&mut self, index: usize);
 
     /// Called when a node emits an event.
-    #[doc(alias = "on_event")]
-    fn heard(&mut self, node: NodeId, event: &P::Event);
+    fn on_event(&mut self, node: NodeId, event: &P::Event);
 }
 
 impl<P: Process> Clients<P> for () {
@@ -29,9 +27,9 @@ impl<P: Process> Clients<P> for () {
         Vec::new()
     }
 
-    fn asked(&mut self, _: usize) {}
+    fn on_request(&mut self, _: usize) {}
 
-    fn heard(&mut self, _: NodeId, _: &P::Event) {}
+    fn on_event(&mut self, _: NodeId, _: &P::Event) {}
 }
 
 /// Clients that issue each request once, at any time and in any order. They ignore events.
@@ -68,9 +66,9 @@ where
         self.open.clone()
     }
 
-    fn asked(&mut self, index: usize) {
+    fn on_request(&mut self, index: usize) {
         self.open.remove(index);
     }
 
-    fn heard(&mut self, _: NodeId, _: &P::Event) {}
+    fn on_event(&mut self, _: NodeId, _: &P::Event) {}
 }

@@ -7,7 +7,7 @@ use diagram::space_time::{Condition, NodeState, Point, Row, SpaceTime};
 use transport::network::Envelope;
 use transport::{Describe, NodeId, Summary};
 
-use crate::{Cause, Ended, Explorable, Explored, TraceStep};
+use crate::{Cause, Explorable, Explored, StopReason, TraceStep};
 
 impl<P> Explored<P>
 where
@@ -115,14 +115,15 @@ where
             return (Finding::Violated, format!("invariant broken after {steps} steps: {rule}"));
         }
         let states = self.counts.states;
-        match self.ended {
+        match self.stop_reason {
             _ if self.holds() => (
                 Finding::Holds,
                 format!("every rule holds in all {states} states, and this trace is one sample"),
             ),
-            Ended::Complete | Ended::Violation | Ended::StatesMax | Ended::Stopped => {
-                (Finding::Unknown, self.doubts().join("; "))
-            }
+            StopReason::Complete
+            | StopReason::Violation
+            | StopReason::StatesMax
+            | StopReason::Stopped => (Finding::Unknown, self.doubts().join("; ")),
         }
     }
 }

@@ -23,8 +23,7 @@ pub struct Counts {
 /// The reason why a search ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
-#[doc(alias = "StopReason")]
-pub enum Ended {
+pub enum StopReason {
     /// The whole state space was explored.
     Complete,
     /// A property is violated.
@@ -52,11 +51,8 @@ pub struct Untried {
 pub struct Explored<P: Explorable> {
     /// The statistics of the search.
     pub counts: Counts,
-    /// Whether the whole state space was explored. `false` after a violation, at the state limit,
-    /// or after a stop.
-    pub is_complete: bool,
     /// Why the search ended.
-    pub ended: Ended,
+    pub stop_reason: StopReason,
     /// The depth up to which every trace satisfies every property, even if the search is
     /// incomplete.
     pub steps_held: u32,
@@ -71,8 +67,7 @@ pub struct Explored<P: Explorable> {
     pub never: Vec<String>,
     /// The names of the [`at_rest`](crate::Explorer::at_rest) properties that were never checked,
     /// because no explored state was quiescent.
-    #[doc(alias = "unchecked")]
-    pub unasked: Vec<String>,
+    pub unchecked: Vec<String>,
     /// The nondeterministic choices that were not enumerated.
     pub untried: Vec<Untried>,
     pub(crate) misaddressed: Option<(NodeId, NodeId)>,
@@ -103,19 +98,19 @@ impl<P: Explorable> Explored<P> {
     #[must_use]
     pub fn doubts(&self) -> Vec<String> {
         let mut doubts = Vec::new();
-        let end = match self.ended {
-            Ended::Complete | Ended::Violation => None,
-            Ended::StatesMax => Some(format!("the limit of {} states", self.counts.states)),
-            Ended::Stopped => Some("a stop".to_owned()),
+        let end = match self.stop_reason {
+            StopReason::Complete | StopReason::Violation => None,
+            StopReason::StatesMax => Some(format!("the limit of {} states", self.counts.states)),
+            StopReason::Stopped => Some("a stop".to_owned()),
         };
         let steps = self.steps_held;
         doubts.extend(end.map(|end| {
             format!("the search ended at {end}: every run of up to {steps} steps holds")
         }));
         doubts.extend(self.never.iter().map(|name| format!("no state satisfies: {name}")));
-        let unasked = self.unasked.iter();
+        let unchecked = self.unchecked.iter();
         doubts.extend(
-            unasked.map(|name| format!("not checked, because no state was quiescent: {name}")),
+            unchecked.map(|name| format!("not checked, because no state was quiescent: {name}")),
         );
         doubts.extend(self.untried.iter().map(|Untried { node, choices }| {
             format!("{node} chooses one of {choices} numbers, and only the first was tried")

@@ -172,12 +172,12 @@ where
         calls.map(|call| (call.node, call.request.clone())).collect()
     }
 
-    fn asked(&mut self, offer: usize) {
+    fn on_request(&mut self, offer: usize) {
         let index = self.unsent().nth(offer).expect("the index of an offer");
         self.progress[index] = Progress::Pending { called: self.call_epoch() };
     }
 
-    fn heard(&mut self, node: NodeId, event: &P::Event) {
+    fn on_event(&mut self, node: NodeId, event: &P::Event) {
         let Description { model, calls, outcome_of } = &*self.description;
         let index = event.ends().and_then(|id| usize::try_from(id.0.checked_sub(1)?).ok());
         let is_target = |index: &usize| calls.get(*index).is_some_and(|call| call.node == node);

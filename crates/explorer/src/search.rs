@@ -7,7 +7,7 @@
 //! 4. If a property inspects the in-flight messages, the search restarts without the state-space
 //!    reductions for ignored and lost messages (see `moves.rs`).
 
-use crate::explored::{Counts, Ended, Explored, Untried, Violation};
+use crate::explored::{Counts, Explored, StopReason, Untried, Violation};
 use crate::livelock::find_livelock;
 use crate::moves::{Moves, Transition};
 use crate::rules::Rules;
@@ -34,7 +34,7 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
     /// messages.
     pub(crate) fn run(mut self, clients: C) -> Result<Option<Explored<P>>, ExploreError> {
         let (mut seen, mut counts) = (Visited::new(), Counts::default());
-        let (mut ended, mut failure) = (Ended::Complete, None);
+        let (mut stop_reason, mut failure) = (StopReason::Complete, None);
         for state in self.moves.initial_states(clients)? {
             let index = seen.len();
             if seen.insert(&state, index) && failure.is_none() {
@@ -44,21 +44,23 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         }
 
         if failure.is_none() {
-            (ended, failure) = self.visit(&mut seen, &mut counts)?;
+            (stop_reason, failure) = self.visit(&mut seen, &mut counts)?;
         }
         counts.states = seen.len();
         if self.needs_restart() {
             return Ok(None);
         }
 
-        let (violation, last_index) = self.counterexample(&seen, &counts, failure, &mut ended)?;
+        let (violation, last_index) =
+            self.counterexample(&seen, &counts, failure, &mut stop_reason)?;
         let longest = match &violation {
             Some(_) => Vec::new(),
             None => trace_to(&mut self.moves, &seen, last_index, None)?,
         };
 
         // A state of the last level is checked for quiescence only when it is expanded.
-        let is_last_level_unchecked = ended != Ended::Complete && self.rules.at_rest().is_some();
+        let is_last_level_unchecked =
+            stop_reason != StopReason::Complete && self.rules.at_rest().is_some();
         let steps_held = match &violation {
             Some(violation) => (violation.way.len() as u32).saturating_sub(1),
             None => counts.depth.saturating_sub(u32::from(is_last_level_unchecked)),
@@ -68,14 +70,13 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         let ids = &self.moves.steps.setup.ids;
         Ok(Some(Explored {
             counts,
-            is_complete: ended == Ended::Complete,
-            ended,
+            stop_reason,
             steps_held,
             violation,
             start: start(&self.moves, &seen, last_index),
             longest,
             never: self.rules.unsatisfied(),
-            unasked: self.rules.unchecked(),
+            unchecked: self.rules.unchecked(),
             misaddressed: self.moves.steps.misaddressed,
             untried: untried
                 .map(|&(index, choices)| Untried { node: ids[index], choices })
@@ -90,17 +91,18 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         seen: &Visited,
         counts: &Counts,
         failure: Option<Failure>,
-        ended: &mut Ended,
+        stop_reason: &mut StopReason,
     ) -> Result<(Option<Violation<P>>, usize), ExploreError> {
         let last = seen.len().saturating_sub(1);
         let moves = &mut self.moves;
         if let Some(Failure { rule, index, last }) = failure {
             let way = trace_to(moves, seen, index, last)?;
-            *ended = Ended::Violation;
+            *stop_reason = StopReason::Violation;
             return Ok((Some(Violation { rule, way, repeats_from: None }), index));
         }
 
-        let Some(rule) = self.rules.at_rest().filter(|_| *ended == Ended::Complete) else {
+        let Some(rule) = self.rules.at_rest().filter(|_| *stop_reason == StopReason::Complete)
+        else {
             return Ok((None, last));
         };
         match find_livelock(moves, seen, &mut || (self.should_continue)(counts))? {
@@ -108,11 +110,11 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             Ok(Some(index)) => {
                 let mut way = trace_to(moves, seen, index, None)?;
                 let repeats_from = extend_to_cycle(moves, seen.state(index), &mut way)?;
-                *ended = Ended::Violation;
+                *stop_reason = StopReason::Violation;
                 Ok((Some(Violation { rule: rule.to_owned(), way, repeats_from }), index))
             }
             Err(()) => {
-                *ended = Ended::Stopped;
+                *stop_reason = StopReason::Stopped;
                 Ok((None, last))
             }
         }
@@ -128,7 +130,7 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
         &mut self,
         seen: &mut Visited,
         counts: &mut Counts,
-    ) -> Result<(Ended, Option<Failure>), ExploreError> {
+    ) -> Result<(StopReason, Option<Failure>), ExploreError> {
         let (mut state, mut transitions, mut after) = (Vec::new(), Vec::new(), Vec::new());
         let (mut index, mut level_end) = (0, seen.len());
         while index < seen.len() && !self.needs_restart() {
@@ -138,7 +140,7 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             if index % 4096 == 0 {
                 counts.states = seen.len();
                 if !(self.should_continue)(counts) {
-                    return Ok((Ended::Stopped, None));
+                    return Ok((StopReason::Stopped, None));
                 }
             }
 
@@ -159,14 +161,14 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
                 if seen.len() >= self.states_max || !seen.has_room(after.len()) {
                     // The visited set is full, so a new state ends the search.
                     if !seen.contains(&after) {
-                        return Ok((Ended::StatesMax, None));
+                        return Ok((StopReason::StatesMax, None));
                     }
                 } else if seen.insert(&after, index) && rule.is_none() {
                     rule = self.rules.violated_by(&self.moves, &after);
                 }
                 if let Some(rule) = rule {
                     return Ok((
-                        Ended::Violation,
+                        StopReason::Violation,
                         Some(Failure { rule, index, last: Some(*transition) }),
                     ));
                 }
@@ -175,11 +177,11 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             if is_at_rest {
                 counts.at_rest += 1;
                 if let Some(rule) = self.rules.violated_at_rest(&self.moves, &state) {
-                    return Ok((Ended::Violation, Some(Failure { rule, index, last: None })));
+                    return Ok((StopReason::Violation, Some(Failure { rule, index, last: None })));
                 }
             }
             index += 1;
         }
-        Ok((Ended::Complete, None))
+        Ok((StopReason::Complete, None))
     }
 }

@@ -410,10 +410,10 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
 
         let mut after = self.clients[clients].clone();
         match change {
-            Change::Issued(offer) => after.asked(offer as usize),
+            Change::Issued(offer) => after.on_request(offer as usize),
             Change::Emitted(event) => {
                 let (node, event) = &self.events[event];
-                after.heard(*node, event);
+                after.on_event(*node, event);
             }
         }
 

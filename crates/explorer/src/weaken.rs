@@ -14,8 +14,7 @@ pub struct Weakened<P: Explorable> {
     pub weakness: &'static str,
     /// Whether a process reached the injection point. If not, the name is misspelt or the bounds
     /// are too small.
-    #[doc(alias = "is_reached")]
-    pub is_asked: bool,
+    pub is_reached: bool,
     /// Whether the bug changed the statistics of the search. If not, these bounds do not exercise
     /// the safety check.
     pub matters: bool,
@@ -80,9 +79,9 @@ pub fn weaken<P: Explorable, C: Clients<P>>(
 ) -> Result<Vec<Weakened<P>>, ExploreError> {
     let baseline = cluster().run()?.counts;
     let weakened = weaknesses.into_iter().map(|weakness| {
-        let (explored, is_asked) = with_weakness(weakness, || cluster().run());
+        let (explored, is_reached) = with_weakness(weakness, || cluster().run());
         let explored = explored?;
-        Ok(Weakened { weakness, is_asked, matters: explored.counts != baseline, explored })
+        Ok(Weakened { weakness, is_reached, matters: explored.counts != baseline, explored })
     });
     weakened.collect()
 }
@@ -94,7 +93,7 @@ where
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Weakened")
             .field("weakness", &self.weakness)
-            .field("is_asked", &self.is_asked)
+            .field("is_reached", &self.is_reached)
             .field("matters", &self.matters)
             .field("explored", &self.explored)
             .finish()

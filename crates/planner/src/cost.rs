@@ -22,7 +22,7 @@ use strategy::{Costs, Limit, Limits, Metrics, Objective, ReadFractions, Shortfal
 use transport::NodeId;
 
 use self::best::{Optimizer, Rounds};
-use crate::outcome::{AskingAll, Cost, Gap, Quorums};
+use crate::outcome::{Cost, Gap, Quorums, ReadAll};
 use crate::plan::{Candidate, Kind, Plan, StrategyOptions};
 use crate::text::rounded;
 
@@ -61,7 +61,7 @@ pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) 
 }
 
 /// A note that the reported latencies assume contacting more nodes than the optimal strategy does.
-fn latency_note(plan: &Plan, candidate: &Candidate, all: &AskingAll) -> String {
+fn latency_note(plan: &Plan, candidate: &Candidate, all: &ReadAll) -> String {
     let what = if reads_contact_only_r(plan, candidate) {
         "writes are sent to all nodes"
     } else {
@@ -115,7 +115,7 @@ fn asking_all(
     candidate: &Candidate,
     fractions: &ReadFractions,
     cost: &Cost,
-) -> Option<AskingAll> {
+) -> Option<ReadAll> {
     plan.staleness.as_ref()?;
     if candidate.kind == Kind::Chain {
         return None;
@@ -124,7 +124,7 @@ fn asking_all(
     if all.network_load <= cost.network_load * (1.0 + 1e-9) {
         return None;
     }
-    Some(AskingAll { load: all.load, capacity: all.capacity, network_load: all.network_load })
+    Some(ReadAll { load: all.load, capacity: all.capacity, network_load: all.network_load })
 }
 
 /// The load that a read and a write put on the nodes.
@@ -145,7 +145,7 @@ struct Operation {
 fn reads_contact_only_r(plan: &Plan, candidate: &Candidate) -> bool {
     let staleness = plan.staleness.as_ref();
     candidate.counts.is_some()
-        && staleness.is_some_and(|staleness| staleness.asks == ReadFanout::Quorum)
+        && staleness.is_some_and(|staleness| staleness.read_fanout == ReadFanout::Quorum)
 }
 
 impl Work {

@@ -198,7 +198,7 @@ pub struct Cost {
     /// The costs if operations contact all nodes. Present if [`Timing`] assumes that, but the
     /// strategy contacts fewer.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub asking_all: Option<AskingAll>,
+    pub asking_all: Option<ReadAll>,
     /// The load as an exact fraction, if available.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub load_exact: Option<String>,
@@ -221,7 +221,7 @@ impl Cost {
 
 /// The costs of operations that contact all nodes in parallel.
 #[derive(Clone, Debug, Serialize)]
-pub struct AskingAll {
+pub struct ReadAll {
     /// The load of the busiest node, in seconds per operation.
     pub load: f64,
     /// The throughput in operations per second.

@@ -319,7 +319,7 @@ fn count_link_states(protocol: &Protocol) -> Result<LinkStates, PartitionError> 
     for tally in &counts.tallies {
         let operation = operation_name(tally.operation).to_owned();
         let by_availability = link_states.counts.entry(operation).or_default();
-        by_availability.insert(tally.word.to_string(), tally.states);
+        by_availability.insert(tally.level.to_string(), tally.states);
     }
     Ok(link_states)
 }

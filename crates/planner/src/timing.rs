@@ -65,7 +65,8 @@ pub(crate) fn timing(
 
     // Sums of round trips are computed here. Partial quorums, and reads that contact only R nodes,
     // use the `staleness` crate.
-    let reads_contact_only_r = settings.asks == ReadFanout::Quorum && candidate.counts.is_some();
+    let reads_contact_only_r =
+        settings.read_fanout == ReadFanout::Quorum && candidate.counts.is_some();
     let is_size_based = candidate.kind == Kind::Partial
         || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && reads_contact_only_r;
     let result = match candidate.counts.filter(|_| is_size_based) {
@@ -146,7 +147,7 @@ fn size_based_timing(
 
     // A read repairs the replicas that it contacts. This has no visible effect if quorums
     // intersect.
-    let answers = match settings.asks {
+    let answers = match settings.read_fanout {
         ReadFanout::All => n,
         ReadFanout::Quorum => r,
     };
@@ -154,7 +155,7 @@ fn size_based_timing(
     let sampling = staleness::Plan {
         trials: settings.trials,
         seed: settings.seed,
-        asks: settings.asks,
+        read_fanout: settings.read_fanout,
         repair: repairs_per_s.map(|per_s| Repair { reads_per_ms: per_s / 1_000.0, answers }),
         ..staleness::Plan::default()
     };
@@ -165,7 +166,7 @@ fn size_based_timing(
     let mut timing = of_summary(&summary);
     if !quorums.intersect() {
         timing.consistent_within_versions =
-            versions::lower_bounds(&network, quorums, settings.asks, notes)?;
+            versions::lower_bounds(&network, quorums, settings.read_fanout, notes)?;
     }
     Ok(timing)
 }

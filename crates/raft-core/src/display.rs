@@ -106,12 +106,14 @@ impl<T: Command> Describe for Raft<T> {
 /// Describes the messages that carry entries, and their responses.
 fn replication<T>(message: &Message<T>) -> String {
     let term = message.term().0;
-    let is_loan = message.is_loan();
+    let is_catch_up = message.is_catch_up();
     match message {
-        Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } if is_loan => {
+        Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. }
+            if is_catch_up =>
+        {
             format!("CatchUp after={hint}")
         }
-        Message::Append { previous, entries, .. } if is_loan => {
+        Message::Append { previous, entries, .. } if is_catch_up => {
             format!("CatchUpReply term={term} prev={previous}{}", ranges(entries, term))
         }
         Message::Append { previous, entries, commit, round, .. } => {

@@ -244,11 +244,10 @@ impl<T> Message<T> {
     /// let last = Position { term: Term(2), index: Index(7) };
     /// let verdict = AppendResult::Conflict { previous: last.index, hint: last };
     /// let request = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
-    /// assert!(request.is_loan());
+    /// assert!(request.is_catch_up());
     /// ```
-    #[doc(hidden)]
     #[must_use]
-    pub const fn is_loan(&self) -> bool {
+    pub const fn is_catch_up(&self) -> bool {
         matches!(
             self,
             Self::Append { round: CATCH_UP, .. }

@@ -118,7 +118,6 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// [`Self::commands`] of an external snapshot. A release without external snapshots rejects
     /// this value as incomplete, whereas it would restore 0 as an empty state.
-    #[doc(hidden)]
     pub const EXTERNAL: Index = Index(u64::MAX);
 
     fn is_external(&self) -> bool {

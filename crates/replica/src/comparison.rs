@@ -248,8 +248,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     }
 
     /// Merges the rows received from another node. Call [`advance`](Self::advance) next.
-    #[doc(alias = "merge")]
-    pub fn hear<C, P: Process>(
+    pub fn merge<C, P: Process>(
         &mut self,
         from: NodeId,
         rows: &[Comparison<D>],

@@ -115,28 +115,19 @@ pub struct Fifo<P: Process, W = Shallow> {
 /// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<FifoRecord<<P as Process>::Record>>;
 
-impl<P: Process<Message: Clone>> Fifo<P> {
-    /// Wraps a new process. Use [`Recover`] for one that may have records.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`FifoConfig::check`].
-    pub fn new<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
-        Self::weighed(process, config)
-    }
-}
-
 impl<P, W> Fifo<P, W>
 where
     P: Process<Message: Clone>,
     W: Weigh<P::Message>,
 {
-    /// Like [`new`](Fifo::new), for any [`Weigh`].
+    /// Wraps a new process. Use [`Recover`] for one that may have records.
+    ///
+    /// Where nothing else names the [`Weigh`], `Fifo::<_>::new` selects the default.
     ///
     /// # Errors
     ///
     /// The same as for [`FifoConfig::check`].
-    pub fn weighed<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
+    pub fn new<C>(process: P, config: &FifoConfig<C>) -> Result<Self, SnapshotError> {
         Self::begin_incarnation(process, config, Incarnation::first())
     }
 

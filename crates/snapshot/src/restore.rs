@@ -9,8 +9,4 @@ pub use checked::{CheckedConfig, CheckedError, CheckedRecord, CheckedRestore, Re
 mod plan;
 
 pub use crate::error::RestoreError;
-pub use crate::restored::{RestoredConfig, RestoredRecord};
-
-// The unchecked restore, which reads the logs that it wrote in earlier releases.
-#[doc(hidden)]
-pub use crate::restored::Restored;
+pub use crate::restored::{Restored, RestoredConfig, RestoredRecord};

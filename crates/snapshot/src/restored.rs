@@ -29,11 +29,11 @@ use transport::{
 use crate::incarnation::WRAP_BYTES_MAX;
 use crate::recovery::Order;
 
-/// The predecessor of [`CheckedRestore`](crate::restore::CheckedRestore): a wrapper that starts a
-/// process from its part of a snapshot, without checking that the disk is empty.
+/// The part of [`CheckedRestore`](crate::restore::CheckedRestore) that starts a process from its
+/// part of a snapshot.
 ///
-/// **Prefer `CheckedRestore`.** On a disk with an earlier restore, this wrapper silently keeps the
-/// old state. It is retained so that existing logs stay readable.
+/// Use it alone only to open a log that it has written alone, which no other type can. It does not
+/// recognize the disk of an earlier restore, and continues with that state.
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
@@ -57,13 +57,13 @@ use crate::recovery::Order;
 /// assert_eq!(snapshot.channel(members[0], members[1]), [30]);
 /// // A bank holds its balance in its configuration, and has no records. So it would lose the 30
 /// // at a restart: the example of `CheckedRestore` has a durable process.
-/// let configs = snapshot.restore(members, |_, bank| (bank.balance(), vec![]))?;
-/// let cluster = Cluster::<Restored<Bank>>::new(members, |node| configs[&node].clone()).start()?;
+/// let configs = snapshot.restore_checked(1, members, |_, bank| (bank.balance(), vec![]))?;
+/// let part = |node| configs[&node].part.clone();
+/// let cluster = Cluster::<Restored<Bank>>::new(members, part).start()?;
 /// assert_eq!(members.map(|node| cluster.process(node).unwrap().process().balance()), [70, 130]);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
-#[doc(hidden)]
 pub struct Restored<P: Process> {
     process: P,
     effects: Effects<P>,

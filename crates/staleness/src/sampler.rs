@@ -46,7 +46,7 @@ pub const NUMBERS_MAX: u64 = 1 << 28;
 /// |---|---|---|
 /// | `trials` | 1,000,000 | narrower intervals, or a faster run |
 /// | `seed` | 1 | an independent sample |
-/// | `asks` | `ReadFanout::All` | reads that contact only R replicas |
+/// | `read_fanout` | `ReadFanout::All` | reads that contact only R replicas |
 /// | `repair` | none | read repair |
 /// | `confidence` | 0.95 | another confidence level |
 ///
@@ -62,8 +62,7 @@ pub struct Plan {
     /// The seed of the random number generator.
     pub seed: u64,
     /// Which replicas a read contacts.
-    #[doc(alias = "read_fanout")]
-    pub asks: ReadFanout,
+    pub read_fanout: ReadFanout,
     /// Read repair by concurrent reads, if any.
     pub repair: Option<Repair>,
     /// The confidence level of all intervals, in 0.5..=0.999999.
@@ -72,7 +71,13 @@ pub struct Plan {
 
 impl Default for Plan {
     fn default() -> Self {
-        Self { trials: 1_000_000, seed: 1, asks: ReadFanout::All, repair: None, confidence: 0.95 }
+        Self {
+            trials: 1_000_000,
+            seed: 1,
+            read_fanout: ReadFanout::All,
+            repair: None,
+            confidence: 0.95,
+        }
     }
 }
 
@@ -232,7 +237,7 @@ impl Sampler {
                         trial.stale_until[i] = arrival - read_delays[i];
                     }
                 }
-                match plan.asks {
+                match plan.read_fanout {
                     ReadFanout::All => trial.sort_reads(n),
                     ReadFanout::Quorum => trial.shuffle_reads(n, &mut random),
                 }

@@ -172,7 +172,7 @@ impl Summary {
             if plan.repair.is_some_and(repairs) && !pair.intersect() {
                 return Ok(None);
             }
-            match Exact::new(wars, pair, plan.asks) {
+            match Exact::new(wars, pair, plan.read_fanout) {
                 Ok(exact) => exact.summary(questions).map(Some),
                 // The solver does not support this case, so fall back to sampling.
                 Err(_) => Ok(None),

@@ -461,14 +461,15 @@ impl<P: Process> Context<'_, P> {
     }
 
     /// Whether a client's write was rejected outside the process since the disk became full.
-    #[doc(hidden)]
+    ///
+    /// A leader learns from this that clients are waiting, although no request reaches it.
     #[must_use]
     pub fn has_rejected_write(&self) -> bool {
         self.monitor.is_some_and(StepMonitor::has_rejected_write)
     }
 
-    /// Whether `take_rewrite_request` would return `true`. A wrapper must then wake its inner process.
-    #[doc(hidden)]
+    /// Whether [`take_rewrite_request`](Self::take_rewrite_request) would return `true`. A wrapper
+    /// must then wake its inner process.
     #[must_use]
     pub fn has_rewrite_request(&self) -> bool {
         self.monitor.is_some_and(StepMonitor::has_rewrite_request)
@@ -476,7 +477,6 @@ impl<P: Process> Context<'_, P> {
 
     /// Returns `true` once after durable records were lost. In the same step, the caller must persist
     /// its state again, and complete it with a checkpoint that keeps no record of an earlier step.
-    #[doc(hidden)]
     #[must_use]
     pub fn take_rewrite_request(&self) -> bool {
         self.monitor.is_some_and(StepMonitor::take_rewrite_request)

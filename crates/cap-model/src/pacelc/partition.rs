@@ -38,8 +38,7 @@ use crate::{Adversary, CapError, Harness, Operation, Shape, Side, Subject, Witne
 #[derive(Clone, Debug)]
 pub struct PartitionHalf<M: Model> {
     /// The result for every client on every split.
-    #[doc(alias = "client_results")]
-    pub asked: Vec<ClientResult>,
+    pub client_results: Vec<ClientResult>,
     /// A linearizability violation for which this operation is blamed.
     #[doc(alias = "violation")]
     pub broken: Option<InvariantViolation<M>>,
@@ -131,7 +130,7 @@ fn measure_from<S: Subject>(
     caches: Caches,
 ) -> Result<Splits<S::Model>, CapError> {
     let nodes = start.shape().nodes();
-    let none = || PartitionHalf { asked: Vec::new(), broken: None, unanswered: None };
+    let none = || PartitionHalf { client_results: Vec::new(), broken: None, unanswered: None };
     let mut found = Splits { halves: [none(), none()], doubts: Vec::new() };
 
     for side in splits(nodes)? {
@@ -259,7 +258,7 @@ impl<M: Model> PartitionHalf<M> {
         client: Client,
         reply: Result<Answered<M::Output>, Unanswered>,
     ) -> Option<Answered<M::Output>> {
-        self.asked.push(ClientResult {
+        self.client_results.push(ClientResult {
             reach: client.reach,
             client: client.home,
             latency_ns: reply.as_ref().ok().map(Answered::latency_ns),
@@ -289,7 +288,7 @@ impl<M: Model> PartitionHalf<M> {
             PartitionChoice::Availability
         } else if self.unanswered.is_some() {
             PartitionChoice::Consistency
-        } else if self.asked.is_empty() {
+        } else if self.client_results.is_empty() {
             PartitionChoice::NoSplit
         } else {
             PartitionChoice::Both
@@ -309,7 +308,7 @@ impl<M: Model> PartitionHalf<M> {
     pub fn answered_within(&self, deadline_ns: u64) -> (usize, usize) {
         let in_time =
             |result: &&ClientResult| result.latency_ns.is_some_and(|ns| ns <= deadline_ns);
-        (self.asked.iter().filter(in_time).count(), self.asked.len())
+        (self.client_results.iter().filter(in_time).count(), self.client_results.len())
     }
 }
 

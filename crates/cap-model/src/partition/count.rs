@@ -116,8 +116,7 @@ pub struct Tally {
     /// The operation.
     pub operation: Operation,
     /// The highest level on any side.
-    #[doc(alias = "availability_level")]
-    pub word: AvailabilityLevel,
+    pub level: AvailabilityLevel,
     /// The number of states.
     pub states: u64,
     /// The number of equivalence classes of these states.
@@ -131,7 +130,7 @@ impl LinkStateCounts {
     #[must_use]
     pub fn tally(&self, operation: Operation, level: AvailabilityLevel) -> Option<&Tally> {
         let mut tallies = self.tallies.iter();
-        tallies.find(|tally| tally.operation == operation && tally.word == level)
+        tallies.find(|tally| tally.operation == operation && tally.level == level)
     }
 }
 
@@ -184,9 +183,9 @@ pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, Partiti
     let tallies = Operation::BOTH.into_iter().zip(&counts).flat_map(|(operation, counts)| {
         let counted =
             AvailabilityLevel::ALL.into_iter().zip(counts).filter(|(_, count)| count.classes > 0);
-        counted.map(move |(word, count)| Tally {
+        counted.map(move |(level, count)| Tally {
             operation,
-            word,
+            level,
             states: count.states,
             classes: count.classes,
             answered: count.answered,

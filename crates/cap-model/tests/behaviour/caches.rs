@@ -105,7 +105,7 @@ fn stale_cache_makes_reads_pa_with_cold_latencies() {
     assert_eq!(cached.partition.choice(), PartitionChoice::Availability, "{cached}");
     assert_eq!(plain.partition.choice(), PartitionChoice::Consistency, "{plain}");
     assert!(cached.is_confirmed() && plain.is_confirmed(), "{cached}\n{plain}");
-    assert_eq!(cached.partition.asked, plain.partition.asked);
+    assert_eq!(cached.partition.client_results, plain.partition.client_results);
 }
 
 #[test]

@@ -110,7 +110,7 @@ fn slope_distinguishes_timer_from_link_delay() {
     // A write waits for three peers, but there are only two, so it always times out after 30 ms.
     let rules = SampleRules {
         write_peers: 3,
-        patience_ns: Some(30_000_000),
+        timeout_ns: Some(30_000_000),
         write_falls_back: true,
         ..SampleRules::default()
     };
@@ -121,7 +121,7 @@ fn slope_distinguishes_timer_from_link_delay() {
     assert_eq!(write.otherwise.order(), Some(Order::Constant));
 
     // A timeout that caps the wait makes latency nonlinear, so the class is neither EL nor EC.
-    let rules = SampleRules { write_peers: 2, patience_ns: Some(5_000_000), ..rules };
+    let rules = SampleRules { write_peers: 2, timeout_ns: Some(5_000_000), ..rules };
     let [write, _] = derived(&SampleStore::new(3, rules).unwrap()).claims;
     let across = write.otherwise.across.as_ref().expect("all clients are served");
     assert!(!across.is_straight);
@@ -159,7 +159,7 @@ fn response_after_horizon_prevents_confirmation() {
     let rules = SampleRules {
         write_peers: 1,
         read_peers: 1,
-        patience_ns: Some(7_000_000_000),
+        timeout_ns: Some(7_000_000_000),
         write_falls_back: true,
         ..SampleRules::default()
     };

@@ -98,7 +98,7 @@ fn local_fallback_after_timeout_is_stale() {
     let rules = SampleRules {
         write_peers: 1,
         read_peers: 1,
-        patience_ns: Some(200_000_000),
+        timeout_ns: Some(200_000_000),
         write_falls_back: true,
         read_falls_back: true,
     };
@@ -114,7 +114,7 @@ fn all_64_sample_protocols_are_refuted() {
         let rules = SampleRules {
             write_peers: number & 3,
             read_peers: number >> 2 & 3,
-            patience_ns: Some(50_000_000),
+            timeout_ns: Some(50_000_000),
             write_falls_back: number >> 4 & 1 == 1,
             read_falls_back: number >> 5 == 1,
         };
@@ -166,7 +166,7 @@ mod bounded_delay {
     fn subject() -> SampleStore {
         let rules = SampleRules {
             write_peers: 3,
-            patience_ns: Some(BOUND_NS),
+            timeout_ns: Some(BOUND_NS),
             write_falls_back: true,
             ..SampleRules::default()
         };
@@ -225,7 +225,7 @@ fn unavailability_is_proven_only_when_quiescent() {
 
     // With a timer far beyond the horizon, a response is still possible.
     let with_timer =
-        SampleRules { patience_ns: Some(3_600_000_000_000), write_falls_back: true, ..waiting };
+        SampleRules { timeout_ns: Some(3_600_000_000_000), write_falls_back: true, ..waiting };
     let timeout = unanswered(with_timer);
     assert!(!timeout.is_quiescent);
     assert_eq!(timeout.waited_ns, Settings::default().horizon_ns);

@@ -102,7 +102,7 @@ enum ForeignValue {
 fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<ForeignValue> {
     let reads = core.iter().filter_map(|id| history.get(*id));
     let reads =
-        reads.filter(|it| it.ending == TransactionOutcome::Committed).flat_map(|it| it.steps);
+        reads.filter(|it| it.outcome == TransactionOutcome::Committed).flat_map(|it| it.steps);
     let mut seen: Vec<(Value, Value)> = Vec::new();
     for step in reads {
         match step {
@@ -122,7 +122,7 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
             return None;
         }
         let Some(transaction) = history.get(id) else { continue };
-        let has_failed = transaction.ending == TransactionOutcome::Aborted;
+        let has_failed = transaction.outcome == TransactionOutcome::Aborted;
         for step in transaction.steps {
             let (MicroOperation::Write { key, value } | MicroOperation::Append { key, value }) =
                 step

@@ -76,7 +76,7 @@ pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
     if finding.verdict == Ending::Holds {
         let mut writers =
             all(history).filter(|it| it.steps.iter().any(MicroOperation::is_write)).peekable();
-        if writers.peek().is_some() && writers.all(|it| it.ending == TransactionOutcome::Aborted) {
+        if writers.peek().is_some() && writers.all(|it| it.outcome == TransactionOutcome::Aborted) {
             finding.mark_vacuous(NO_WRITE);
             finding.notes.push("every transaction with a write or an append aborted".to_owned());
         }
@@ -104,7 +104,7 @@ fn lacks_a_result(history: &Transactions) -> bool {
 }
 
 fn committed(history: &Transactions) -> impl Iterator<Item = Transaction> {
-    all(history).filter(|it| it.ending == TransactionOutcome::Committed)
+    all(history).filter(|it| it.outcome == TransactionOutcome::Committed)
 }
 
 fn all(history: &Transactions) -> impl Iterator<Item = Transaction> {

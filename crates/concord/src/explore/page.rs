@@ -30,7 +30,7 @@ impl Page {
         if is_better {
             let mut diagram = found.diagram.clone();
             diagram.call(format!("{}: {}", system.name(), run.configuration()));
-            diagram.about(format!("Invariants: {}.", system.promise()));
+            diagram.about(format!("Invariants: {}.", system.guarantee()));
             self.shown = Some((ending_of(found), diagram));
         }
     }

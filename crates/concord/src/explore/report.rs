@@ -36,13 +36,13 @@ impl Report {
             "{}",
             json!({
                 "protocol": self.system.name(),
-                "promise": self.system.promise(),
+                "promise": self.system.guarantee(),
                 "nodes": self.runs.first().map(|(run, _)| run.bounds.nodes),
                 "states": all().map(|found| found.counts.states).sum::<usize>(),
                 "steps": all().map(|found| found.counts.steps).sum::<u64>(),
                 "depth": all().map(|found| found.counts.depth).max(),
                 "verdict": name_of(ending),
-                "story": all().find_map(|found| found.story.as_ref()),
+                "story": all().find_map(|found| found.trace.as_ref()),
                 "runs": runs.collect::<Vec<Value>>(),
             })
         );
@@ -76,14 +76,14 @@ fn run_json(run: &Run, found: &Found) -> Value {
         "verdict": name_of(ending_of(found)),
         "steps_held": found.steps_held,
         "doubts": found.doubts,
-        "story": found.story,
+        "story": found.trace,
     })
 }
 
 /// Prints the result of a search, preceded by the protocol's invariants if it is the first one.
 pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if report.is_empty() {
-        let heading = format!("{}: {}", report.system.name(), report.system.promise());
+        let heading = format!("{}: {}", report.system.name(), report.system.guarantee());
         wrap(&heading, 80).iter().for_each(|line| say!("{line}"));
         say!("      states  depth  verdict   configuration");
     }
@@ -107,7 +107,7 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     let verdict = paint(tone, &verdict);
     say!("  {:>10}  {:>5}  {verdict}  {first}", counts.states, counts.depth);
     lines.for_each(|line| say!("{:31}{line}", ""));
-    if let Some(trace) = &found.story {
+    if let Some(trace) = &found.trace {
         say!("{trace}");
     }
 }

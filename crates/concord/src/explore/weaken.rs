@@ -54,7 +54,7 @@ fn run_one(
     if let Some(mut page) = page {
         if let Some(Detection { run, found }) = &detection {
             page.offer(system, run, found);
-            page.add_note(format!("Disabled safety check: {}.", weakness.guard));
+            page.add_note(format!("Disabled safety check: {}.", weakness.check));
         }
         page.write()?;
     }
@@ -63,7 +63,7 @@ fn run_one(
         say!("{}", row_json(system, weakness, detection.as_ref()));
         return Ok(ending(detection.as_ref(), watchdog));
     }
-    say!("disabled safety check: {}", weakness.guard);
+    say!("disabled safety check: {}", weakness.check);
     match &detection {
         Some(Detection { run, found }) => print(&mut Report::new(system), run, found),
         None => say!("{}", describe(system, weakness, None)),
@@ -129,13 +129,13 @@ fn row_json(
     json!({
         "protocol": system.name(),
         "weakness": weakness.name,
-        "guard": weakness.guard,
+        "guard": weakness.check,
         "steps": detection.map(|it| it.found.steps_held + 1),
         "requests": detection.map(|it| it.run.requests),
         "faults": detection.map(|it| it.run.faults()),
         "states": detection.map(|it| it.found.counts.states),
         "unnoticed": weakness.unnoticed.filter(|_| detection.is_none()),
-        "story": detection.and_then(|it| it.found.story.as_ref()),
+        "story": detection.and_then(|it| it.found.trace.as_ref()),
     })
 }
 

@@ -28,7 +28,7 @@ pub(super) fn run(
     let Played { diagram, end } = match weakness.and_then(weaknesses::find) {
         Some((_, weakness)) => {
             let (mut played, is_reached) = with_weakness(weakness.name, || script.play(&title));
-            played.diagram.about(format!("Disabled safety check: {}.", weakness.guard));
+            played.diagram.about(format!("Disabled safety check: {}.", weakness.check));
             if !is_reached {
                 played.diagram.about("This run does not reach that check.");
             }

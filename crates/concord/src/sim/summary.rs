@@ -73,7 +73,7 @@ pub(super) fn print_opening(protocols: &[Protocol], scenario: &Scenario, faults:
     say!("Simulating {subject} on {}, with {faults}.", counted(scenario.nodes.into(), "node"));
 
     if let Some((_, bug)) = scenario.weaken.as_deref().and_then(weaknesses::find) {
-        for line in wrap(&format!("Disabled safety check: {}.", bug.guard), WIDTH_MAX) {
+        for line in wrap(&format!("Disabled safety check: {}.", bug.check), WIDTH_MAX) {
             say!("{line}");
         }
     }

@@ -24,7 +24,7 @@ pub(super) fn list(chosen: &[Protocol]) {
         say!("{}:", system.name());
         for weakness in weaknesses::of(system) {
             say!("  {}", weakness.name);
-            wrap(weakness.guard, 74).iter().for_each(|line| say!("      {line}"));
+            wrap(weakness.check, 74).iter().for_each(|line| say!("      {line}"));
         }
     }
     say!("Inject a bug into raft, paxos, strong or snapshot: concord sim --weaken NAME");

@@ -132,9 +132,9 @@ impl Graph {
                 read: NONE,
                 source: NONE,
                 written: NONE,
-                is_indeterminate: header.ending == TransactionOutcome::Indeterminate,
+                is_indeterminate: header.outcome == TransactionOutcome::Indeterminate,
             };
-            if header.ending != TransactionOutcome::Committed && !sources.is_read(index) {
+            if header.outcome != TransactionOutcome::Committed && !sources.is_read(index) {
                 continue;
             }
 
@@ -500,7 +500,7 @@ impl Writers {
     fn of(history: &Transactions) -> Result<Self, NotCheckable> {
         let mut writers = Self { writes: Vec::new(), slots: Slots::new() };
         for (index, header) in history.headers().iter().enumerate() {
-            if header.ending == TransactionOutcome::Aborted {
+            if header.outcome == TransactionOutcome::Aborted {
                 continue;
             }
 
@@ -557,7 +557,7 @@ impl Writers {
         let mut is_read = vec![false; history.len()];
         let headers = history.headers().iter().enumerate();
         for (mut reader, _) in
-            headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed)
+            headers.filter(|(_, header)| header.outcome == TransactionOutcome::Committed)
         {
             // An indeterminate compare-and-set whose value was read is a reader in turn.
             loop {
@@ -567,7 +567,7 @@ impl Writers {
                     break;
                 };
                 if core::mem::replace(was_read, true)
-                    || history.ending(source) == Some(TransactionOutcome::Committed)
+                    || history.outcome(source) == Some(TransactionOutcome::Committed)
                 {
                     break;
                 }

@@ -182,17 +182,17 @@ pub fn of_operations<M: ReadWrite>(
         }
 
         let id = builder.invoke(operation.process, operation.call);
-        let (ending, at) = match &operation.completion {
+        let (outcome, at) = match &operation.completion {
             Completion::Ok { at, .. } => (TransactionOutcome::Committed, Some(*at)),
             Completion::Fail { at } => (TransactionOutcome::Aborted, Some(*at)),
             Completion::Info { at } => (TransactionOutcome::Indeterminate, *at),
         };
         let access = match model.access(&operation.input, operation.completion.output()) {
-            Some(access) if ending == TransactionOutcome::Aborted => {
+            Some(access) if outcome == TransactionOutcome::Aborted => {
                 Access { read: None, ..access }
             }
             Some(access) => access,
-            None if ending == TransactionOutcome::Aborted => Access::default(),
+            None if outcome == TransactionOutcome::Aborted => Access::default(),
             None => {
                 let operation = OperationId(index);
                 return Err(NotCheckable::NotReadOrWrite { operation });
@@ -201,7 +201,7 @@ pub fn of_operations<M: ReadWrite>(
 
         let steps = steps(model, &operation.input, access);
         // The transaction was invoked above and is completed only once, so this cannot fail.
-        let result = builder.complete(id, ending, at, steps);
+        let result = builder.complete(id, outcome, at, steps);
         debug_assert_eq!(result, Ok(()), "a transaction is completed once");
     }
 

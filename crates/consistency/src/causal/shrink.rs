@@ -146,7 +146,8 @@ impl<'a> Shrinker<'a> {
         };
 
         let headers = self.history.headers().iter().enumerate();
-        let mut failed = headers.filter(|(_, header)| header.ending == TransactionOutcome::Aborted);
+        let mut failed =
+            headers.filter(|(_, header)| header.outcome == TransactionOutcome::Aborted);
         let is_writer = |index: usize| {
             let written = self.value(OperationId(index), MicroKind::Write);
             written.is_some_and(|it| it.0 == key && it.1 == value)

@@ -30,14 +30,8 @@ impl fmt::Display for ModelMap {
 }
 
 impl ModelMap {
-    /// Formats the table, identifying operations by their line in the file instead of their number.
-    #[must_use]
-    pub fn with_lines(&self, line: &dyn Fn(OperationId) -> Option<u64>) -> String {
-        self.with_positions("line", line)
-    }
-
-    /// [`with_lines`](Self::with_lines), with another word for a line.
-    #[doc(hidden)]
+    /// Formats the table, identifying operations by their position in the file instead of their
+    /// number. `unit` names a position, such as "line".
     #[must_use]
     pub fn with_positions(&self, unit: &str, line: &dyn Fn(OperationId) -> Option<u64>) -> String {
         let mut text = String::new();

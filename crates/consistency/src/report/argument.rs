@@ -25,7 +25,7 @@ pub(super) fn for_display(history: &Transactions, anomaly: &Anomaly, names: &Nam
     };
     let step = anomaly.operations.iter().find_map(|id| {
         let transaction =
-            history.as_recorded(*id).filter(|it| it.ending == TransactionOutcome::Committed)?;
+            history.as_recorded(*id).filter(|it| it.outcome == TransactionOutcome::Committed)?;
         let reason = Reason::Because(in_one_step(&names.transaction(*id), &transaction.steps)?);
         Some(Edge { source: *id, target: *id, reason })
     });

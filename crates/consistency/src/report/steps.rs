@@ -17,8 +17,8 @@ use crate::verdict::{Edge, Reason};
 /// The number of trailing list elements that are shown. The end of a list identifies its version.
 const TAIL_MAX: usize = 3;
 
-pub(super) const fn ending(ending: TransactionOutcome) -> &'static str {
-    match ending {
+pub(super) const fn outcome_text(outcome: TransactionOutcome) -> &'static str {
+    match outcome {
         TransactionOutcome::Committed => "committed",
         TransactionOutcome::Aborted => "aborted",
         TransactionOutcome::Indeterminate => "unknown, may commit at any later time",
@@ -46,7 +46,7 @@ pub(super) fn line(
         Some(_) => String::new(),
         None => names.process(transaction.process) + " ",
     };
-    format!("{name:<width$} {position}{process}{steps} -> {}", ending(transaction.ending))
+    format!("{name:<width$} {position}{process}{steps} -> {}", outcome_text(transaction.outcome))
 }
 
 pub(super) fn steps(transaction: &Transaction) -> String {

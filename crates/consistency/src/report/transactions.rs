@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::argument::for_display;
 use super::diagram::{Bar, Mark, Outcome, shown};
-use super::steps::{ending, line, steps, used_steps};
+use super::steps::{line, outcome_text, steps, used_steps};
 use super::{Finding, NUMBERS, Names, Report};
 use crate::history::OperationId;
 use crate::order::set_of;
@@ -134,7 +134,7 @@ fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
         process: transaction.process.0,
         call: transaction.call,
         end: transaction.end,
-        outcome: match transaction.ending {
+        outcome: match transaction.outcome {
             TransactionOutcome::Committed => Outcome::Happened,
             TransactionOutcome::Aborted => Outcome::Failed,
             TransactionOutcome::Indeterminate => Outcome::Open,
@@ -143,7 +143,7 @@ fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
         key: None,
         short: None,
         call_text: steps(&transaction),
-        end_text: ending(transaction.ending).into(),
+        end_text: outcome_text(transaction.outcome).into(),
         line: history.line(OperationId(id)),
         end_line: None,
         mark,

@@ -302,10 +302,10 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, ClusterError> {
     for (index, header) in history.headers().iter().enumerate() {
         let (micro, is_conditional) = match history.micros_of(index) {
             [] => continue,
-            _ if header.ending == TransactionOutcome::Aborted => continue,
+            _ if header.outcome == TransactionOutcome::Aborted => continue,
             [micro] => (micro, false),
             [read, write]
-                if header.ending == TransactionOutcome::Indeterminate
+                if header.outcome == TransactionOutcome::Indeterminate
                     && (read.kind, write.kind) == (MicroKind::Read, MicroKind::Write) =>
             {
                 (write, true)
@@ -319,7 +319,7 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, ClusterError> {
             MicroKind::Write => false,
             _ => return Err(not_read_or_write(index)),
         };
-        let is_committed = header.ending == TransactionOutcome::Committed;
+        let is_committed = header.outcome == TransactionOutcome::Committed;
         if is_read && !is_committed {
             continue;
         }

@@ -95,7 +95,7 @@ fn nodes(history: &Transactions, clusters: &Clusters) -> Vec<Node> {
             nodes[previous].next.push(index);
         }
 
-        let is_committed = header.ending == TransactionOutcome::Committed;
+        let is_committed = header.outcome == TransactionOutcome::Committed;
         if is_committed {
             last.insert(header.session, index);
         }

@@ -46,7 +46,7 @@ pub fn verify_staleness(
         if core::mem::replace(is_placed.at_mut(operation.0)?, true) {
             return Err(Error::WitnessRepeats { operation });
         }
-        if transaction.ending == TransactionOutcome::Aborted {
+        if transaction.outcome == TransactionOutcome::Aborted {
             return Err(Error::WitnessFailed { operation });
         }
 
@@ -59,7 +59,7 @@ pub fn verify_staleness(
             Step::Write(value) => versions.push(value.clone()),
             Step::Read(value) => {
                 let mut latest = versions.iter().rev().take(k);
-                if transaction.ending == TransactionOutcome::Committed
+                if transaction.outcome == TransactionOutcome::Committed
                     && !latest.any(|it| it == value)
                 {
                     return Err(Error::WitnessIllegal { operation });
@@ -71,7 +71,7 @@ pub fn verify_staleness(
     for (index, _) in is_placed.iter().enumerate().filter(|(_, is_placed)| !**is_placed) {
         let operation = OperationId(index);
         let transaction = history.get(operation).ok_or(Error::WitnessUnverified { index })?;
-        if transaction.ending == TransactionOutcome::Committed
+        if transaction.outcome == TransactionOutcome::Committed
             && step_of_key(operation, &transaction, key)?.is_some()
         {
             return Err(Error::WitnessMisses { operation });

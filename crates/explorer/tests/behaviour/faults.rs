@@ -84,11 +84,11 @@ impl explorer::Clients<Counter> for Tracker {
         self.requests.open().to_vec()
     }
 
-    fn asked(&mut self, index: usize) {
-        explorer::Clients::<Counter>::asked(&mut self.requests, index);
+    fn on_request(&mut self, index: usize) {
+        explorer::Clients::<Counter>::on_request(&mut self.requests, index);
     }
 
-    fn heard(&mut self, _: NodeId, count: &u64) {
+    fn on_event(&mut self, _: NodeId, count: &u64) {
         self.highest = self.highest.max(*count);
     }
 }

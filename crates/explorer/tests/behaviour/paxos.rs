@@ -187,9 +187,9 @@ impl Clients<Node> for History {
         Vec::new()
     }
 
-    fn asked(&mut self, _: usize) {}
+    fn on_request(&mut self, _: usize) {}
 
-    fn heard(&mut self, node: NodeId, event: &HistoryEvent) {
+    fn on_event(&mut self, node: NodeId, event: &HistoryEvent) {
         let ended = self.0.iter().map(|(client, operations)| {
             (*client, operations.iter().filter(|(_, end)| end.is_some()).count())
         });

@@ -2,7 +2,7 @@
 
 use core::convert::Infallible;
 
-use explorer::{Clients, Ended, ExploreError, Explorer, Network, Requests};
+use explorer::{Clients, ExploreError, Explorer, Network, Requests, StopReason};
 use transport::environment::GateError;
 use transport::{Context, Effect, Input, NodeId, Process, Recover, Stored, Time, Token};
 
@@ -74,7 +74,7 @@ fn complete_search_reports_that_properties_hold() {
 #[test]
 fn lost_message_yields_shortest_counterexample() {
     let explored = converging(2, &[2]).with_losses(1).run().unwrap();
-    assert!(!explored.holds() && !explored.is_complete);
+    assert!(!explored.holds() && explored.stop_reason != StopReason::Complete);
     let violation = explored.violation.unwrap();
     let expected = "invariant broken after 2 steps: all nodes have the greatest number
   1. n0 receives request 2
@@ -128,11 +128,11 @@ impl Clients<Echo> for EchoClient {
         numbers.map(|number| (NodeId(0), number)).collect()
     }
 
-    fn asked(&mut self, _: usize) {
+    fn on_request(&mut self, _: usize) {
         self.is_done = self.is_one_shot;
     }
 
-    fn heard(&mut self, _: NodeId, _: &u64) {}
+    fn on_event(&mut self, _: NodeId, _: &u64) {}
 }
 
 /// A stateless process that echoes each request.
@@ -175,7 +175,8 @@ fn unreachable_sometimes_property_is_reported() {
         .sometimes("a node has 3", |view| view.nodes().any(|(_, node)| node.value == 3))
         .run()
         .unwrap();
-    assert!(explored.is_complete && explored.violation.is_none() && !explored.holds());
+    assert_eq!(explored.stop_reason, StopReason::Complete);
+    assert!(explored.violation.is_none() && !explored.holds());
     assert_eq!(explored.never, ["a node has 3"]);
 }
 
@@ -207,11 +208,11 @@ impl Clients<MaxGossip> for RetryingClient {
         offers
     }
 
-    fn asked(&mut self, index: usize) {
+    fn on_request(&mut self, index: usize) {
         assert_eq!(index, 1, "a request was delivered to an unknown node");
     }
 
-    fn heard(&mut self, _: NodeId, _: &u64) {
+    fn on_event(&mut self, _: NodeId, _: &u64) {
         self.has_response = true;
     }
 }
@@ -243,7 +244,7 @@ fn inspecting_messages_disables_reduction() {
 #[test]
 fn incomplete_search_reports_verified_depth() {
     let explored = inspecting(2).with_states_max(20).run().unwrap();
-    assert_eq!(explored.ended, Ended::StatesMax);
+    assert_eq!(explored.stop_reason, StopReason::StatesMax);
     let steps = explored.steps_held;
     assert!(steps > 0 && steps < inspecting(2).run().unwrap().counts.depth);
     let expected = format!(

@@ -115,9 +115,9 @@ impl Clients<Node> for AllActions {
         actions.chain([(MANAGER, Action::Commit), (MANAGER, Action::Abort)]).collect()
     }
 
-    fn asked(&mut self, _: usize) {}
+    fn on_request(&mut self, _: usize) {}
 
-    fn heard(&mut self, _: NodeId, (): &()) {}
+    fn on_event(&mut self, _: NodeId, (): &()) {}
 }
 
 fn explore(resources: u32) -> Explored<Node> {

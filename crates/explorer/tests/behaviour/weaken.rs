@@ -63,7 +63,7 @@ fn weaken_reports_effect_of_each_bug() {
         weaken(["sells-twice", "sells-without-an-order", "sells-on-message"], cluster).unwrap();
     let seen = weakened.iter().map(|it| {
         let steps = it.explored.violation.as_ref().map(|violation| violation.way.len());
-        (it.is_asked, it.matters, steps)
+        (it.is_reached, it.matters, steps)
     });
     let expected = [(true, true, Some(2)), (true, false, None), (false, false, None)];
     assert_eq!(seen.collect::<Vec<_>>(), expected);

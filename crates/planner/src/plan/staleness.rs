@@ -17,7 +17,7 @@ pub(crate) struct Staleness {
     /// The additional delay of messages to a remote site, if the delays are a published
     /// distribution (a *fit*).
     pub(crate) remote_ms: f64,
-    pub(crate) asks: ReadFanout,
+    pub(crate) read_fanout: ReadFanout,
     /// The rate of reads of the same key that perform read repair.
     pub(crate) repairs_per_s: Option<f64>,
     /// Milliseconds after a write returned, ascending.
@@ -33,7 +33,7 @@ impl Staleness {
         Ok(Self {
             wars: fit.wars()?,
             remote_ms: fit.remote_ms(),
-            asks: ReadFanout::All,
+            read_fanout: ReadFanout::All,
             repairs_per_s: None,
             at_ms: vec![0.0, 1.0, 10.0, 100.0],
             trials: 200_000,
@@ -99,7 +99,7 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
     };
 
     if let Some(entry) = table.get("asks") {
-        staleness.asks =
+        staleness.read_fanout =
             entry.choice(&[("all", ReadFanout::All), ("quorum", ReadFanout::Quorum)])?;
     }
     if let Some(entry) = table.get("read_repair_per_s") {

@@ -3,7 +3,7 @@
 //!
 //! This is an extension of Raft for partial network partitions. The only node that reaches a quorum
 //! may lack an entry that its voters have. The election restriction (§5.4.1) would then prevent
-//! every election. Traces and [`Message::is_loan`] call these messages a *loan*.
+//! every election. [`Message::is_catch_up`] recognizes these messages.
 //!
 //! | state | behaviour of the requester | transition |
 //! |---|---|---|

@@ -22,9 +22,11 @@ use crate::parts::Checkpoint;
 use crate::{Batch, Command, Index, Record};
 
 impl<T: Command> Raft<T> {
-    /// Persists the whole state again. The storage must not recover a part of these records
-    /// together with older ones, because a repeated entry truncates the log.
-    #[doc(hidden)]
+    /// Persists the whole state again, in response to [`Context::take_rewrite_request`]: the storage
+    /// has lost records that this node still has in memory.
+    ///
+    /// The storage must not recover a part of these records together with older ones, because a
+    /// repeated entry truncates the log.
     #[cold]
     pub fn rewrite_log(&mut self, cx: &mut Context<'_, Self>) {
         let ballot = Record::Ballot { term: self.term, vote: self.vote };
@@ -57,8 +59,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether a rewrite is not durable yet. Until it is, no later record is.
-    #[doc(hidden)]
+    /// Whether a [rewrite](Self::rewrite_log) is not durable yet. Until it is, no later record is.
     #[must_use]
     pub const fn is_rewriting_log(&self) -> bool {
         self.durability.rewrite.is_some()
@@ -81,7 +82,6 @@ impl<T: Command> Raft<T> {
 
     /// Replicates a no-op entry, whose acknowledgements show which followers can write. Returns its
     /// index, or `None` if this node cannot append now.
-    #[doc(hidden)]
     #[cold]
     pub fn append_no_op(&mut self, cx: &mut Context<'_, Self>) -> Option<Index> {
         // The target of a transfer must keep the whole log.

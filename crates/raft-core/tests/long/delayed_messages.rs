@@ -41,7 +41,7 @@ impl Phase {
     /// Runs the phase, and returns whether a delayed catch-up response was delivered.
     fn run(self, net: &mut Net, delayed: &mut Delayed) -> bool {
         net.heal();
-        let appends = (0..delayed.len()).filter(|&index| !delayed[index].message.is_loan());
+        let appends = (0..delayed.len()).filter(|&index| !delayed[index].message.is_catch_up());
         let appends: Vec<usize> = appends.collect();
         if let Some(choice) = self.released.filter(|_| !appends.is_empty()) {
             net.wire.push_back(delayed.swap_remove(appends[choice / 3 % appends.len()]));
@@ -63,7 +63,7 @@ impl Phase {
 
         // If the candidate needs catch-up again, deliver the response to an earlier request.
         let is_for_candidate =
-            |it: &Envelope<Message<u64>>| it.message.is_loan() && it.target.0 == self.candidate;
+            |it: &Envelope<Message<u64>>| it.message.is_catch_up() && it.target.0 == self.candidate;
         let late = delayed.iter().position(is_for_candidate);
         let late = late.filter(|_| net.role(self.candidate) == Role::PreCandidate);
         if let Some(index) = late {
@@ -80,7 +80,7 @@ impl Phase {
                 Message::AppendMembers { .. } => true,
                 _ => false,
             };
-            if message.is_loan() && [source.0, target.0].contains(&self.legacy_node) {
+            if message.is_catch_up() && [source.0, target.0].contains(&self.legacy_node) {
                 net.wire.pop_front();
             } else if self.delays_entries && has_entries {
                 delayed.extend(net.wire.pop_front());

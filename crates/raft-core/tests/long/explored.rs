@@ -69,7 +69,7 @@ fn log_catch_up_is_safe() {
         .with_crashes(1)
         .sometimes("the second candidate fetches a command from a peer", |view| {
             let is_catch_up = |it: &Envelope<Message<u64>>| {
-                it.message.is_loan() && matches!(it.message, Message::Append { .. })
+                it.message.is_catch_up() && matches!(it.message, Message::Append { .. })
             };
             view.messages().any(is_catch_up)
         })

@@ -133,7 +133,7 @@ impl Node {
             return false;
         };
         if let Some(rows) = decode_note(&ask.calls) {
-            self.comparisons.hear(*from, &rows, self.routed.raft(), cx);
+            self.comparisons.merge(*from, &rows, self.routed.raft(), cx);
             self.run_comparisons(cx);
         }
         true

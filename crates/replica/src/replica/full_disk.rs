@@ -87,7 +87,6 @@ impl FullDisk {
 impl<M: Machine, W> Replica<M, W> {
     /// Whether new entries may not commit for a long time, although reads still work: this node's
     /// disk is full, or it leads and its followers store nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_log_blocked<P: Process>(&self, cx: &Context<'_, P>) -> bool {
         let is_overdue = |wait: CommitWait| self.has_expired(wait.timer, COMMIT_WAIT_MAX, cx);

@@ -117,7 +117,7 @@ impl Deadline {
 
     /// Begins a grace period.
     pub(super) fn grant_grace(&mut self, from: Time) {
-        self.grace_end = self.grace_end.max(from.plus_nanos(self.patience_ns()));
+        self.grace_end = self.grace_end.max(from.plus_nanos(self.half_timeout_ns()));
     }
 
     /// The deadline without any extension.
@@ -126,7 +126,7 @@ impl Deadline {
     }
 
     /// The length of a grace period.
-    pub(super) const fn patience_ns(self) -> u64 {
+    pub(super) const fn half_timeout_ns(self) -> u64 {
         self.timeout_ns / 2
     }
 

@@ -94,7 +94,7 @@ impl Server {
             && note.version == self.settings.build.version
         {
             let rows = note.rows.iter().filter_map(|row| Comparison::decode(row, digest));
-            self.comparisons.hear(from, &rows.collect::<Vec<_>>(), self.replica.raft(), cx);
+            self.comparisons.merge(from, &rows.collect::<Vec<_>>(), self.replica.raft(), cx);
             self.run_comparisons(cx);
         }
         true

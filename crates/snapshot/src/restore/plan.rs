@@ -66,15 +66,8 @@ impl<S, M> GlobalSnapshot<S, M> {
         Ok(parts.map(|(node, part)| (node, CheckedConfig { id, part })).collect())
     }
 
-    /// Returns the configuration of a [`Restored`](crate::restore::Restored) process for each of
-    /// `members`. Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used
-    /// disk.
-    ///
-    /// # Errors
-    ///
-    /// The same as for `restore_checked`.
-    #[doc(hidden)]
-    pub fn restore<C, R>(
+    /// Checks the membership, and divides the states and messages among the members.
+    fn restore<C, R>(
         &self,
         members: impl IntoIterator<Item = NodeId>,
         mut convert: impl FnMut(NodeId, &S) -> (C, Vec<R>),

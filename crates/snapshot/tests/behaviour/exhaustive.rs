@@ -21,11 +21,11 @@ impl Clients<Node> for Workload {
         self.remaining.clone()
     }
 
-    fn asked(&mut self, index: usize) {
+    fn on_request(&mut self, index: usize) {
         self.remaining.remove(index);
     }
 
-    fn heard(&mut self, _: NodeId, event: &<Node as Process>::Event) {
+    fn on_event(&mut self, _: NodeId, event: &<Node as Process>::Event) {
         self.taken += usize::from(matches!(event, SnapshotEvent::Taken { .. }));
     }
 }

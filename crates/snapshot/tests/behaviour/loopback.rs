@@ -199,7 +199,7 @@ fn fifo_opens_no_session_to_a_stranger() {
 
 #[test]
 fn fifo_warns_once_if_it_cannot_recognize_its_node() {
-    let mut node = Fifo::new(Courier(0), &FifoConfig::new(A, [A], ())).unwrap();
+    let mut node = Fifo::<_>::new(Courier(0), &FifoConfig::new(A, [A], ())).unwrap();
     let (mut choices, mut effects, mut warnings) = (Seeded::new(1), Effects::new(), Vec::new());
     for input in [Input::Start, Input::Request(vec![A]), Input::Request(vec![A])] {
         let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);

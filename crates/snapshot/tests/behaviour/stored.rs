@@ -23,8 +23,8 @@ fn nodes(ids: &[u32]) -> Vec<NodeId> {
 }
 
 fn balances(snapshot: &Snapshot, ids: &[u32]) -> Result<Vec<u64>, RestoreError> {
-    let configs = snapshot.restore(nodes(ids), |_, &balance| (balance, vec![]))?;
-    let cluster = Cluster::<Restored<Bank>>::new(nodes(ids), |node| configs[&node].clone());
+    let configs = snapshot.restore_checked(1, nodes(ids), |_, &balance| (balance, vec![]))?;
+    let cluster = Cluster::<Restored<Bank>>::new(nodes(ids), |node| configs[&node].part.clone());
     let cluster = cluster.start().unwrap();
     let balance = |&node| cluster.process(node).unwrap().process().balance();
     Ok(configs.keys().map(balance).collect())

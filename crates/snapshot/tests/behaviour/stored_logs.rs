@@ -90,8 +90,8 @@ fn origin() -> GlobalSnapshot<u64, u64> {
 
 #[test]
 fn restored_log_is_not_restored_again() {
-    let configs = origin().restore([A, B], |_, &sum| ((), vec![sum])).unwrap();
-    let mut cluster = Cluster::<Restored<Sum>>::new([A, B], |node| configs[&node].clone());
+    let configs = origin().restore_checked(1, [A, B], |_, &sum| ((), vec![sum])).unwrap();
+    let mut cluster = Cluster::<Restored<Sum>>::new([A, B], |node| configs[&node].part.clone());
     cluster.replace_disk(A, fixture::records("restored", LOGS)).unwrap();
     assert_eq!(cluster.start().unwrap().running(A).unwrap().process().0, 110);
 }

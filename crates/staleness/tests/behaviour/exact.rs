@@ -117,8 +117,8 @@ fn round_trip_needs_one_continuous_delay() {
     // remaining write delay is exponential.
     let zero = Distribution::constant(0.0).unwrap();
     let wars = Wars { write: smooth.clone(), ack: zero.clone(), read: zero, response: smooth };
-    for asks in [ReadFanout::All, ReadFanout::Quorum] {
-        let exact = Exact::new(&wars, quorums(2, 1, 1), asks).unwrap();
+    for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
+        let exact = Exact::new(&wars, quorums(2, 1, 1), read_fanout).unwrap();
         for t in [0.0_f64, 0.3, 2.0] {
             let expected = 0.5 * (-t).exp();
             assert_near(exact.stale_at(t).unwrap(), expected, 1e-8, "stale probability");

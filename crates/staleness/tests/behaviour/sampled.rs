@@ -17,14 +17,14 @@ fn seeded_results_match_pinned_bits() {
     let mut digest = Vec::new();
     for fit in Fit::ALL {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [ReadFanout::All, ReadFanout::Quorum] {
-            let samples = sampler.run(&Plan { asks, ..plan }, &[pair]).unwrap();
+        for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
+            let samples = sampler.run(&Plan { read_fanout, ..plan }, &[pair]).unwrap();
             let estimate = samples.write_latency_ms(pair, 0.99).unwrap();
             let visibility = samples.visibility_ms(pair, 0.99).unwrap();
             let fresh = samples.consistent_at(pair, 0.0).unwrap();
             digest
                 .push(estimate.value.to_bits() ^ visibility.value.to_bits() ^ fresh.high.to_bits());
-            assert_eq!(samples, sampler.run(&Plan { asks, ..plan }, &[pair]).unwrap());
+            assert_eq!(samples, sampler.run(&Plan { read_fanout, ..plan }, &[pair]).unwrap());
         }
     }
 
@@ -49,8 +49,8 @@ fn staleness_decreases_with_time_and_quorum_size() {
     let each = (1..=4).flat_map(|r| (1..=4).map(move |w| quorums(4, r, w)));
     let pairs: Vec<Quorums> = each.collect();
 
-    for asks in [ReadFanout::All, ReadFanout::Quorum] {
-        let samples = sample(&network, asks, &pairs);
+    for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
+        let samples = sample(&network, read_fanout, &pairs);
         let fresh = |r, w, t| samples.consistent_at(quorums(4, r, w), t).unwrap().value;
         for r in 1..=3 {
             for w in 1..=3 {
@@ -117,7 +117,7 @@ fn extreme_quantiles_are_rejected() {
 #[test]
 fn read_fan_out_affects_latency_and_staleness() {
     let (pair, wars) = (quorums(3, 1, 1), Fit::LnkdDisk.wars().unwrap());
-    let solve = |asks| Exact::new(&wars, pair, asks).unwrap();
+    let solve = |read_fanout| Exact::new(&wars, pair, read_fanout).unwrap();
     let (all, quorum) = (solve(ReadFanout::All), solve(ReadFanout::Quorum));
     // The first of three responses arrives earlier than a random one, so it is more often stale.
     assert!(all.read_latency_ms(0.999).unwrap() < 0.5 * quorum.read_latency_ms(0.999).unwrap());
@@ -207,10 +207,10 @@ fn solver_matches_hundred_million_trials() {
 
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [ReadFanout::All, ReadFanout::Quorum] {
+        for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
             let mut fresh = [[0.0; 3]; 6];
             for seed in 0..rounds {
-                let plan = Plan { trials, seed: 1_000 + seed, asks, ..Plan::default() };
+                let plan = Plan { trials, seed: 1_000 + seed, read_fanout, ..Plan::default() };
                 let samples = sampler.run(&plan, &pairs).unwrap();
                 for (pair, counts) in pairs.iter().zip(&mut fresh) {
                     let each = samples.consistent_at_each(*pair, &times).unwrap();
@@ -222,13 +222,16 @@ fn solver_matches_hundred_million_trials() {
 
             let n = (rounds * trials) as f64;
             for (pair, counts) in pairs.iter().zip(&fresh) {
-                let exact = Exact::new(&fit.wars().unwrap(), *pair, asks).unwrap();
+                let exact = Exact::new(&fit.wars().unwrap(), *pair, read_fanout).unwrap();
                 for (t, count) in times.iter().zip(counts) {
                     let solved = exact.consistent_at(*t).unwrap();
                     let deviation = (n * solved * (1.0 - solved)).sqrt();
                     let off = count - n * solved;
                     let z = if off == 0.0 { 0.0 } else { off / deviation };
-                    println!("{} {asks:?} {pair} t={t}: {solved:.9}, z = {z:+.2}", fit.name());
+                    println!(
+                        "{} {read_fanout:?} {pair} t={t}: {solved:.9}, z = {z:+.2}",
+                        fit.name()
+                    );
                     // The normal approximation does not hold if fewer than ten stale reads are
                     // expected.
                     assert!(z.abs() < 4.5 || n * (1.0 - solved) < 10.0);

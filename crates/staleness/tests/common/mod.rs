@@ -15,8 +15,8 @@ pub(crate) fn exact(fit: Fit, replicas: u32, read: u32, write: u32) -> Exact {
 }
 
 /// Runs [`TRIALS`] trials, with confidence intervals of ± 4 standard deviations.
-pub(crate) fn sample(network: &Network, asks: ReadFanout, pairs: &[Quorums]) -> Samples {
-    let plan = Plan { trials: TRIALS, asks, confidence: 0.999_936_66, ..Plan::default() };
+pub(crate) fn sample(network: &Network, read_fanout: ReadFanout, pairs: &[Quorums]) -> Samples {
+    let plan = Plan { trials: TRIALS, read_fanout, confidence: 0.999_936_66, ..Plan::default() };
     Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
 }
 

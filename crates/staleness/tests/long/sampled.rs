@@ -8,15 +8,15 @@ use staleness::{
 use crate::common::{TRIALS, quorums, sample};
 
 /// Asserts that the solver and the sampler agree within four standard deviations.
-fn assert_agree(wars: &Wars, pair: Quorums, asks: ReadFanout) {
-    let exact = Exact::new(wars, pair, asks).unwrap();
+fn assert_agree(wars: &Wars, pair: Quorums, read_fanout: ReadFanout) {
+    let exact = Exact::new(wars, pair, read_fanout).unwrap();
     let network = Network::identical(pair.replicas(), wars).unwrap();
-    let samples = sample(&network, asks, &[pair]);
+    let samples = sample(&network, read_fanout, &[pair]);
 
     for t in [0.0, 0.5, 3.0, 10.0] {
         let (solved, sampled) = (exact.consistent_at(t), samples.consistent_at(pair, t));
         let (solved, sampled) = (solved.unwrap(), sampled.unwrap());
-        assert!(sampled.covers(solved), "{pair} {asks:?} at {t}: {solved}, {sampled}");
+        assert!(sampled.covers(solved), "{pair} {read_fanout:?} at {t}: {solved}, {sampled}");
     }
 
     for p in [0.5, 0.99, 0.999] {
@@ -27,7 +27,7 @@ fn assert_agree(wars: &Wars, pair: Quorums, asks: ReadFanout) {
         ];
         for (solved, sampled) in quantiles {
             let (solved, sampled) = (solved.unwrap(), sampled.unwrap());
-            assert!(sampled.covers(solved), "{pair} {asks:?} {p}: {solved}, {sampled}");
+            assert!(sampled.covers(solved), "{pair} {read_fanout:?} {p}: {solved}, {sampled}");
         }
     }
 }
@@ -36,9 +36,9 @@ fn assert_agree(wars: &Wars, pair: Quorums, asks: ReadFanout) {
 fn sampler_matches_solver_on_published_fits() {
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let wars = fit.wars().unwrap();
-        for asks in [ReadFanout::All, ReadFanout::Quorum] {
+        for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
             for (r, w) in [(1, 1), (1, 2)] {
-                assert_agree(&wars, quorums(3, r, w), asks);
+                assert_agree(&wars, quorums(3, r, w), read_fanout);
             }
         }
         assert_agree(&wars, quorums(3, 2, 1), ReadFanout::Quorum);
@@ -55,8 +55,8 @@ fn sampler_matches_solver_on_all_distribution_types() {
         read: Distribution::empirical(&[0.1, 0.2, 0.9, 1.0, 4.0]).unwrap(),
         response: Distribution::exponential(2.0).unwrap(),
     };
-    for asks in [ReadFanout::All, ReadFanout::Quorum] {
-        assert_agree(&wars, quorums(3, 1, 1), asks);
+    for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
+        assert_agree(&wars, quorums(3, 1, 1), read_fanout);
     }
     assert_agree(&wars, quorums(4, 2, 1), ReadFanout::All);
 
@@ -148,9 +148,9 @@ fn read_repair_never_increases_staleness() {
     let pairs = [quorums(3, 1, 1), quorums(3, 1, 2), quorums(3, 2, 1)];
     for fit in [Fit::LnkdDisk, Fit::Wan] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [ReadFanout::All, ReadFanout::Quorum] {
+        for read_fanout in [ReadFanout::All, ReadFanout::Quorum] {
             let run = |repair: Option<Repair>| {
-                let plan = Plan { trials: 20_000, asks, repair, ..Plan::default() };
+                let plan = Plan { trials: 20_000, read_fanout, repair, ..Plan::default() };
                 sampler.run(&plan, &pairs).unwrap()
             };
             let repair = |reads_per_ms, answers| Some(Repair { reads_per_ms, answers });

@@ -10,7 +10,7 @@ use crate::common::quorums;
 const PLAN: Plan = Plan {
     trials: 40_000,
     seed: 3,
-    asks: ReadFanout::All,
+    read_fanout: ReadFanout::All,
     repair: None,
     // Four standard deviations to either side.
     confidence: 0.999_936_66,

@@ -48,20 +48,17 @@ pub trait StepMonitor {
         false
     }
 
-    /// See `Context::has_rejected_write`.
-    #[doc(hidden)]
+    /// See [`Context::has_rejected_write`](crate::Context::has_rejected_write).
     fn has_rejected_write(&self) -> bool {
         false
     }
 
-    /// See `Context::has_rewrite_request`.
-    #[doc(hidden)]
+    /// See [`Context::has_rewrite_request`](crate::Context::has_rewrite_request).
     fn has_rewrite_request(&self) -> bool {
         false
     }
 
-    /// See `Context::take_rewrite_request`.
-    #[doc(hidden)]
+    /// See [`Context::take_rewrite_request`](crate::Context::take_rewrite_request).
     fn take_rewrite_request(&self) -> bool {
         false
     }

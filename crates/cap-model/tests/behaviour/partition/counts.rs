@@ -47,7 +47,7 @@ fn tallies_match_brute_force() {
 
             let counted = counts.tallies.iter();
             let counted: BTreeMap<(Operation, AvailabilityLevel), u64> =
-                counted.map(|tally| ((tally.operation, tally.word), tally.states)).collect();
+                counted.map(|tally| ((tally.operation, tally.level), tally.states)).collect();
             assert_eq!(counted, expected, "{nodes} nodes, {protocol:?}");
         }
     }

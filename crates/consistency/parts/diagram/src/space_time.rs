@@ -17,7 +17,6 @@ mod svg;
 mod text;
 
 pub use guide::{Event, EventId};
-#[doc(hidden)]
 pub use line::{Line, LineKind};
 pub use row::{Cell, Row};
 pub use svg::Excerpt;
@@ -257,7 +256,6 @@ impl SpaceTime {
     }
 
     /// Shows the last state of a node that is down, for runs in which that state is durable.
-    #[doc(hidden)]
     #[must_use]
     pub const fn showing_crashed_states(mut self) -> Self {
         self.shows_crashed_states = true;

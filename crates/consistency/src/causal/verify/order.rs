@@ -129,7 +129,7 @@ struct Replay {
 /// The operations whose clocks this one joins. An indeterminate write cannot take its session's
 /// clock: the order may place later operations of the session before it.
 fn joined(record: &Record) -> impl Iterator<Item = usize> {
-    let previous = record.previous.filter(|_| record.ending == TransactionOutcome::Indeterminate);
+    let previous = record.previous.filter(|_| record.outcome == TransactionOutcome::Indeterminate);
     record.source.into_iter().chain(previous)
 }
 
@@ -147,7 +147,7 @@ impl Replay {
                 operations.at_mut(other)?.joins_left += 1;
             }
             *remaining.at_mut(record.session)? +=
-                usize::from(record.ending == TransactionOutcome::Committed);
+                usize::from(record.outcome == TransactionOutcome::Committed);
         }
         Ok(Self {
             overwrites,
@@ -160,7 +160,7 @@ impl Replay {
     }
 
     fn step(&mut self, operation: OperationId, record: &Record) -> Result<(), Error> {
-        let is_committed = record.ending == TransactionOutcome::Committed;
+        let is_committed = record.outcome == TransactionOutcome::Committed;
         let mut stamp = Stamp { session: record.session as u32, operation: operation.0 as u32 };
         let mut clock = Rc::default();
         if is_committed {

@@ -30,7 +30,7 @@ impl Version {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record {
     pub(super) session: usize,
-    pub(super) ending: TransactionOutcome,
+    pub(super) outcome: TransactionOutcome,
     /// `None` also for an operation that need not have happened.
     pub(super) read: Option<Version>,
     pub(super) written: Option<Version>,
@@ -43,23 +43,23 @@ pub(super) struct Record {
 impl Record {
     /// Whether every complete order must contain it.
     pub(super) fn is_required(&self) -> bool {
-        self.ending == TransactionOutcome::Committed
+        self.outcome == TransactionOutcome::Committed
             && (self.read.is_some() || self.written.is_some())
     }
 
     /// Whether it is an indeterminate compare-and-set that took effect.
     pub(super) fn is_branch(&self) -> bool {
-        self.ending == TransactionOutcome::Indeterminate && self.read.is_some()
+        self.outcome == TransactionOutcome::Indeterminate && self.read.is_some()
     }
 
     /// # Errors
     /// The operation is not a read, a write, or a read and then a write.
     fn new(operation: OperationId, header: &Header, steps: &[Micro]) -> Result<Self, Error> {
         let session = header.session as usize;
-        let ending = header.ending;
+        let outcome = header.outcome;
         let mut record =
-            Self { session, ending, read: None, written: None, source: None, previous: None };
-        if ending == TransactionOutcome::Aborted {
+            Self { session, outcome, read: None, written: None, source: None, previous: None };
+        if outcome == TransactionOutcome::Aborted {
             return Ok(record);
         }
 
@@ -114,7 +114,7 @@ impl Records {
         let Some(record) = self.all.get(operation.0) else {
             return Err(Error::WitnessStranger { operation });
         };
-        match (record.ending, record.read, record.written) {
+        match (record.outcome, record.read, record.written) {
             (TransactionOutcome::Aborted, ..) => Err(Error::WitnessFailed { operation }),
             (_, None, None) => Err(Error::WitnessStranger { operation }),
             _ => Ok(record),

@@ -32,7 +32,7 @@ struct Owner {
 impl Owner {
     fn owns(self, index: usize, record: &Record) -> bool {
         let is_of_session =
-            record.session == self.session && record.ending == TransactionOutcome::Committed;
+            record.session == self.session && record.outcome == TransactionOutcome::Committed;
         match self.branch {
             None => is_of_session,
             Some(branch) => index == branch || is_of_session && index < branch,

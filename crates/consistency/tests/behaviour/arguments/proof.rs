@@ -437,7 +437,7 @@ impl Verifier {
         match (&edge.reason, anomaly.rule.name) {
             (Reason::ReadsAborted { key, value }, "G1a") => {
                 ensure(
-                    self.all[one].ending == TransactionOutcome::Aborted,
+                    self.all[one].outcome == TransactionOutcome::Aborted,
                     "the writer did not abort",
                 )?;
                 ensure(self.written(one, key).contains(value), "no such write")?;
@@ -500,17 +500,17 @@ impl Verifier {
         self.keeps_sessions
             && one < other
             && self.all[one].process == self.all[other].process
-            && self.all[one].ending == TransactionOutcome::Committed
+            && self.all[one].outcome == TransactionOutcome::Committed
     }
 
     fn is_earlier(&self, one: usize, other: usize) -> bool {
         let end =
-            self.all[one].end.filter(|_| self.all[one].ending == TransactionOutcome::Committed);
+            self.all[one].end.filter(|_| self.all[one].outcome == TransactionOutcome::Committed);
         self.keeps_time && end.is_some_and(|end| end.position < self.all[other].call.position)
     }
 
     fn took_effect(&self, number: usize) -> bool {
-        match self.all[number].ending {
+        match self.all[number].outcome {
             TransactionOutcome::Committed => true,
             TransactionOutcome::Aborted => false,
             TransactionOutcome::Indeterminate => (0..self.all.len()).any(|reader| {
@@ -540,7 +540,7 @@ impl Verifier {
     fn seen(&self, number: usize) -> Vec<Seen> {
         let transaction = &self.all[number];
         let mut seen = Vec::new();
-        if transaction.ending != TransactionOutcome::Committed {
+        if transaction.outcome != TransactionOutcome::Committed {
             return seen;
         }
 
@@ -567,7 +567,7 @@ impl Verifier {
     fn writer(&self, seen: &Seen) -> Option<usize> {
         let value = seen.values.last()?;
         let wrote = |number: &usize| {
-            self.all[*number].ending != TransactionOutcome::Aborted
+            self.all[*number].outcome != TransactionOutcome::Aborted
                 && self.written(*number, &seen.key).last() == Some(value)
         };
         (0..self.all.len()).find(wrote)

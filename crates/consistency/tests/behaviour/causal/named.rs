@@ -341,8 +341,8 @@ fn transactions_and_lists_are_not_checkable() {
     let steps = |steps: Vec<MicroOperation>| {
         let mut builder = Builder::new();
         let id = builder.invoke(ProcessId(0), at);
-        let ending = consistency::transactions::TransactionOutcome::Committed;
-        builder.complete(id, ending, Some(at), steps).expect("operation is open");
+        let outcome = consistency::transactions::TransactionOutcome::Committed;
+        builder.complete(id, outcome, Some(at), steps).expect("operation is open");
         check(&builder.finish(), Causal, &Limits::default(), &mut || true)
     };
     let write = |key: &str| MicroOperation::Write { key: key.into(), value: 1.into() };

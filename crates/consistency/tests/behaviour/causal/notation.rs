@@ -25,7 +25,7 @@ pub(crate) const LEVELS: [Consistency; 8] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Op {
     pub(crate) session: u64,
-    pub(crate) ending: TransactionOutcome,
+    pub(crate) outcome: TransactionOutcome,
     pub(crate) key: char,
     pub(crate) read: Option<i64>,
     pub(crate) written: Option<i64>,
@@ -34,7 +34,7 @@ pub(crate) struct Op {
 impl fmt::Debug for Op {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { session, key, .. } = self;
-        write!(f, "{:?} {session}", self.ending)?;
+        write!(f, "{:?} {session}", self.outcome)?;
         if let Some(value) = self.read {
             write!(f, " r({key})={value}")?;
         }
@@ -46,17 +46,17 @@ impl fmt::Debug for Op {
 }
 
 pub(crate) const fn r(session: u64, key: char, value: i64) -> Op {
-    Op { session, ending: TransactionOutcome::Committed, key, read: Some(value), written: None }
+    Op { session, outcome: TransactionOutcome::Committed, key, read: Some(value), written: None }
 }
 
 pub(crate) const fn w(session: u64, key: char, value: i64) -> Op {
-    Op { session, ending: TransactionOutcome::Committed, key, read: None, written: Some(value) }
+    Op { session, outcome: TransactionOutcome::Committed, key, read: None, written: Some(value) }
 }
 
 pub(crate) const fn cas(session: u64, key: char, expected: i64, new: i64) -> Op {
     Op {
         session,
-        ending: TransactionOutcome::Committed,
+        outcome: TransactionOutcome::Committed,
         key,
         read: Some(expected),
         written: Some(new),
@@ -64,11 +64,11 @@ pub(crate) const fn cas(session: u64, key: char, expected: i64, new: i64) -> Op 
 }
 
 pub(crate) const fn timed_out(op: Op) -> Op {
-    Op { ending: TransactionOutcome::Indeterminate, ..op }
+    Op { outcome: TransactionOutcome::Indeterminate, ..op }
 }
 
 pub(crate) const fn failed(op: Op) -> Op {
-    Op { ending: TransactionOutcome::Aborted, ..op }
+    Op { outcome: TransactionOutcome::Aborted, ..op }
 }
 
 fn value(number: i64) -> Value {
@@ -86,7 +86,7 @@ pub(crate) fn history(ops: &[Op]) -> Transactions {
 
         let key = || Value::from(op.key.to_string().as_str());
         // A compare-and-set names its expected value, whatever its outcome.
-        let is_known = op.ending == TransactionOutcome::Committed || op.written.is_some();
+        let is_known = op.outcome == TransactionOutcome::Committed || op.written.is_some();
         let read = op.read.map(|observed| MicroOperation::Read {
             key: key(),
             value: is_known.then(|| value(observed)),
@@ -94,7 +94,7 @@ pub(crate) fn history(ops: &[Op]) -> Transactions {
         let written =
             op.written.map(|written| MicroOperation::Write { key: key(), value: value(written) });
         let steps = read.into_iter().chain(written);
-        builder.complete(id, op.ending, Some(at), steps).expect("operation is open");
+        builder.complete(id, op.outcome, Some(at), steps).expect("operation is open");
     }
     builder.finish()
 }
@@ -116,7 +116,7 @@ pub(crate) fn keep_only(ops: &[Op], kept: &[OperationId]) -> Vec<Op> {
     let is_kept = |index: usize| kept.contains(&OperationId(index));
     let writer = |key: char, value: i64| {
         ops.iter().position(|op| {
-            op.ending != TransactionOutcome::Aborted && op.key == key && op.written == Some(value)
+            op.outcome != TransactionOutcome::Aborted && op.key == key && op.written == Some(value)
         })
     };
 

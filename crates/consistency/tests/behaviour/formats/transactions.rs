@@ -11,7 +11,7 @@ fn described(history: &Transactions) -> Vec<String> {
     let describe = |id| {
         let it = history.get(OperationId(id)).expect("in range");
         let line = history.line(OperationId(id));
-        format!("{} {:?} {line:?} {:?}", it.process, it.ending, it.steps)
+        format!("{} {:?} {line:?} {:?}", it.process, it.outcome, it.steps)
     };
     (0..history.len()).map(describe).collect()
 }
@@ -48,7 +48,7 @@ fn list_and_register_transactions_round_trip() {
     let lines: Vec<_> = (0..5).map(|id| history.line(OperationId(id))).collect();
     assert_eq!(lines, [2, 3, 7, 9, 10].map(Some));
     let endings: Vec<_> =
-        (0..5).map(|id| history.get(OperationId(id)).expect("entry exists").ending).collect();
+        (0..5).map(|id| history.get(OperationId(id)).expect("entry exists").outcome).collect();
     use TransactionOutcome::{Aborted, Committed, Indeterminate};
     assert_eq!(endings, [Committed, Aborted, Indeterminate, Committed, Indeterminate]);
 }

@@ -22,16 +22,16 @@ fn described(history: &Transactions) -> Vec<String> {
         let it = history.get(OperationId(id)).expect("in range");
         assert_eq!(it.call.position, 0, "no times");
         let end = it.end.map(|end| end.position);
-        assert_eq!(end, (it.ending == TransactionOutcome::Committed).then_some(0));
+        assert_eq!(end, (it.outcome == TransactionOutcome::Committed).then_some(0));
 
         let steps: Vec<_> = it.steps.iter().map(step).collect();
         let line = history.line(OperationId(id)).expect("read from a file");
-        let ending = match it.ending {
+        let outcome = match it.outcome {
             TransactionOutcome::Committed => "",
             TransactionOutcome::Aborted => " aborted",
             TransactionOutcome::Indeterminate => " unknown",
         };
-        format!("{}:{line}{ending} {}", it.process, steps.join(" "))
+        format!("{}:{line}{outcome} {}", it.process, steps.join(" "))
     };
     (0..history.len()).map(describe).collect()
 }

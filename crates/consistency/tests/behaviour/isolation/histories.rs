@@ -14,7 +14,7 @@ pub(crate) struct Plan {
     pub(crate) process: u64,
     pub(crate) call: u64,
     pub(crate) end: u64,
-    pub(crate) ending: TransactionOutcome,
+    pub(crate) outcome: TransactionOutcome,
     pub(crate) steps: Vec<MicroOperation>,
 }
 
@@ -23,9 +23,9 @@ pub(crate) fn build(plans: &[Plan]) -> Transactions {
     let mut builder = Builder::new();
     for plan in plans {
         let id = builder.invoke(ProcessId(plan.process), at(plan.call));
-        let end = (plan.ending == TransactionOutcome::Committed).then(|| at(plan.end));
+        let end = (plan.outcome == TransactionOutcome::Committed).then(|| at(plan.end));
         let steps = plan.steps.iter().cloned();
-        builder.complete(id, plan.ending, end, steps).expect("operation is open");
+        builder.complete(id, plan.outcome, end, steps).expect("operation is open");
     }
     builder.finish()
 }
@@ -52,13 +52,13 @@ fn plan(number: u64, line: &str) -> Plan {
         end = to.parse().expect("an end");
     }
 
-    let ending = match body.chars().next() {
+    let outcome = match body.chars().next() {
         Some('!') => TransactionOutcome::Aborted,
         Some('?') => TransactionOutcome::Indeterminate,
         _ => TransactionOutcome::Committed,
     };
     let steps = body.trim_start_matches(['!', '?']).split(" | ").map(step).collect();
-    Plan { process, call, end, ending, steps }
+    Plan { process, call, end, outcome, steps }
 }
 
 fn step(text: &str) -> MicroOperation {
@@ -115,7 +115,7 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
         }
 
         let mut after = states[states.len() - 1].clone();
-        let ending = match random.below(10) {
+        let outcome = match random.below(10) {
             0 => TransactionOutcome::Aborted,
             1 => TransactionOutcome::Indeterminate,
             _ => TransactionOutcome::Committed,
@@ -149,8 +149,8 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
             }
         }
 
-        if ending != TransactionOutcome::Aborted
-            && !(ending == TransactionOutcome::Indeterminate && random.one_in(2))
+        if outcome != TransactionOutcome::Aborted
+            && !(outcome == TransactionOutcome::Indeterminate && random.one_in(2))
         {
             states.push(after);
         }
@@ -160,7 +160,7 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
             process: random.below(shape.processes),
             call,
             end: commit_at + random.below(3),
-            ending,
+            outcome,
             steps,
         });
     }

@@ -30,7 +30,7 @@ fn has_order(
 fn keeps_time(history: &Transactions, order: &[OperationId]) -> bool {
     let all: Vec<_> = order.iter().filter_map(|id| history.get(*id)).collect();
     all.iter().enumerate().all(|(index, later)| {
-        let end = later.end.filter(|_| later.ending == TransactionOutcome::Committed);
+        let end = later.end.filter(|_| later.outcome == TransactionOutcome::Committed);
         end.is_none_or(|end| {
             all[..index].iter().all(|earlier| earlier.call.position <= end.position)
         })

@@ -20,7 +20,7 @@ fn serial(steps: &[(u64, bool, i64)]) -> Vec<Step> {
         process,
         call: 2 * index as u64,
         end: Some(2 * index as u64 + 1),
-        ending: TransactionOutcome::Committed,
+        outcome: TransactionOutcome::Committed,
         key: "x",
         is_read,
         value,
@@ -87,14 +87,14 @@ fn non_quiescent_history_is_not_checkable() {
 
     // An indeterminate write may still take effect, unless the caller passes a quiet position.
     let mut steps = serial(&[(0, WRITE, 1), (1, WRITE, 2), (2, READ, 1), (3, READ, 2)]);
-    steps[1].ending = TransactionOutcome::Indeterminate;
+    steps[1].outcome = TransactionOutcome::Indeterminate;
     steps[1].end = None;
     assert_eq!(check(&steps, None), never);
     let judgement = check(&steps, Some(4));
     assert_eq!(judgement.anomaly().map(|it| it.rule.name), Some("divergent-reads"));
     assert_eq!(check(&steps, Some(2)), never); // the write is called at position 2
     // A failed write is ignored.
-    steps[1].ending = TransactionOutcome::Aborted;
+    steps[1].outcome = TransactionOutcome::Aborted;
     steps[3].value = 1;
     assert!(check(&steps, None).holds());
 }
@@ -138,13 +138,13 @@ fn deadline_and_memory_limit_give_unknown() {
 
 /// A direct implementation of the definition.
 fn converges(steps: &[Step]) -> Option<bool> {
-    let may_have_happened = |it: &&Step| it.ending != TransactionOutcome::Aborted;
+    let may_have_happened = |it: &&Step| it.outcome != TransactionOutcome::Aborted;
     let writes = || steps.iter().filter(|it| !it.is_read).filter(may_have_happened);
-    if writes().any(|it| it.ending == TransactionOutcome::Indeterminate) {
+    if writes().any(|it| it.outcome == TransactionOutcome::Indeterminate) {
         return None;
     }
 
-    let is_done = |it: &Step| it.ending == TransactionOutcome::Committed;
+    let is_done = |it: &Step| it.outcome == TransactionOutcome::Committed;
     let is_quiet = |read: &Step| writes().all(|it| it.end.is_some_and(|end| end < read.call));
     let quiet: Vec<&Step> =
         steps.iter().filter(|it| it.is_read && is_done(it) && is_quiet(it)).collect();

@@ -297,18 +297,18 @@ fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
             })
             .collect();
 
-        let ending = if below(g, 4) == 0 {
+        let outcome = if below(g, 4) == 0 {
             TransactionOutcome::Aborted
         } else {
             TransactionOutcome::Committed
         };
-        if ending == TransactionOutcome::Aborted {
+        if outcome == TransactionOutcome::Aborted {
             // An aborted transaction has no read results.
             steps.retain(|step| {
                 matches!(step, MicroOperation::Write { .. } | MicroOperation::Append { .. })
             });
         }
-        builder.complete(id, ending, Some(at), steps).expect("an open transaction");
+        builder.complete(id, outcome, Some(at), steps).expect("an open transaction");
     }
     builder.finish()
 }
@@ -389,7 +389,7 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
         let history = random_rows(&mut g, has_list);
         let unknown_initial = history.clone().with_initial_unknown();
         let all = (0..history.len()).filter_map(|id| history.get(OperationId(id)));
-        let committed = all.filter(|it| it.ending == TransactionOutcome::Committed);
+        let committed = all.filter(|it| it.outcome == TransactionOutcome::Committed);
         let committed: Vec<Transaction> = committed.collect();
 
         let firsts = || values().chain([Value::Nil]);

@@ -14,7 +14,7 @@ pub(crate) struct Step {
     pub(crate) call: u64,
     /// `None` for an indeterminate operation.
     pub(crate) end: Option<u64>,
-    pub(crate) ending: TransactionOutcome,
+    pub(crate) outcome: TransactionOutcome,
     pub(crate) key: &'static str,
     pub(crate) is_read: bool,
     /// 0 is the initial value.
@@ -32,13 +32,13 @@ pub(crate) fn flat(steps: &[Step]) -> Transactions {
         let id = builder.invoke(ProcessId(step.process), at(step.call));
         let (key, value) = (step.key.into(), value(step.value));
         let micro = if step.is_read {
-            let value = (step.ending == TransactionOutcome::Committed).then_some(value);
+            let value = (step.outcome == TransactionOutcome::Committed).then_some(value);
             MicroOperation::Read { key, value }
         } else {
             MicroOperation::Write { key, value }
         };
         let end = step.end.map(at);
-        builder.complete(id, step.ending, end, [micro]).expect("operation is open");
+        builder.complete(id, step.outcome, end, [micro]).expect("operation is open");
     }
     builder.finish()
 }
@@ -58,17 +58,17 @@ pub(crate) fn random(g: &mut Gen, count: u64, width: u64, with_faults: bool) -> 
     for index in 0..count {
         call += below(g, 3);
         let is_read = below(g, 2) == 0;
-        let ending = match below(g, 8) {
+        let outcome = match below(g, 8) {
             0 if with_faults => TransactionOutcome::Indeterminate,
             1 if with_faults => TransactionOutcome::Aborted,
             _ => TransactionOutcome::Committed,
         };
-        let end = (ending == TransactionOutcome::Committed).then(|| call + below(g, width));
+        let end = (outcome == TransactionOutcome::Committed).then(|| call + below(g, width));
         steps.push(Step {
             process: index,
             call,
             end,
-            ending,
+            outcome,
             key: "x",
             is_read,
             value: if is_read {

@@ -16,7 +16,7 @@ fn least_k(steps: &[Step]) -> Option<usize> {
         if best.is_some_and(|least| least <= stale) {
             return;
         }
-        let is_required = |step: &Step| step.ending == TransactionOutcome::Committed;
+        let is_required = |step: &Step| step.outcome == TransactionOutcome::Committed;
         if (0..steps.len()).all(|it| !is_required(&steps[it]) || order.contains(&it)) {
             *best = Some(stale);
             return;
@@ -27,7 +27,7 @@ fn least_k(steps: &[Step]) -> Option<usize> {
             let is_early = |earlier: &usize| step.end.is_some_and(|end| end < steps[*earlier].call);
             let is_idle = step.is_read && !is_required(step);
             if order.contains(&next)
-                || step.ending == TransactionOutcome::Aborted
+                || step.outcome == TransactionOutcome::Aborted
                 || is_idle
                 || order.iter().any(is_early)
             {
@@ -141,7 +141,7 @@ fn step(call: u64, end: u64, is_read: bool, value: i64) -> Step {
         process: call,
         call,
         end: Some(end),
-        ending: TransactionOutcome::Committed,
+        outcome: TransactionOutcome::Committed,
         key: "x",
         is_read,
         value,
@@ -200,7 +200,7 @@ fn initial_value_counts_as_a_version() {
 fn thin_air_and_future_reads_are_violations() {
     let rule = |steps: &[Step]| measure(steps).anomaly().expect("violated").rule.name;
     assert_eq!(rule(&[step(0, 1, true, 1)]), "thin-air-read");
-    let failed = Step { ending: TransactionOutcome::Aborted, ..step(0, 1, false, 1) };
+    let failed = Step { outcome: TransactionOutcome::Aborted, ..step(0, 1, false, 1) };
     assert_eq!(rule(&[failed, step(2, 3, true, 1)]), "thin-air-read");
     let steps = [step(0, 1, true, 1), step(2, 3, false, 1)];
     assert_eq!(rule(&steps), "future-read");
@@ -235,7 +235,7 @@ fn staleness_is_measured_per_key() {
 
 #[test]
 fn verifier_rejects_invalid_orders() {
-    let failed = Step { ending: TransactionOutcome::Aborted, ..step(0, 1, false, 9) };
+    let failed = Step { outcome: TransactionOutcome::Aborted, ..step(0, 1, false, 9) };
     let other = Step { key: "y", ..step(0, 1, false, 1) };
     let steps = [step(0, 1, false, 1), step(2, 3, false, 2), step(4, 5, true, 1), failed, other];
     let history = flat(&steps);

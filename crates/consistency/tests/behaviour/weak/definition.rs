@@ -26,7 +26,7 @@ pub(crate) enum Op {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Txn {
     pub(crate) session: u64,
-    pub(crate) ending: TransactionOutcome,
+    pub(crate) outcome: TransactionOutcome,
     pub(crate) ops: Vec<Op>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn txns(text: &str) -> Vec<Txn> {
     let txn = |text: &str| {
         let mut words = text.split_whitespace();
         let head = words.next().unwrap();
-        let ending = match head.as_bytes().get(1) {
+        let outcome = match head.as_bytes().get(1) {
             Some(b'?') => TransactionOutcome::Indeterminate,
             Some(b'!') => TransactionOutcome::Aborted,
             _ => TransactionOutcome::Committed,
@@ -56,7 +56,7 @@ pub(crate) fn txns(text: &str) -> Vec<Txn> {
                 other => panic!("{other}"),
             }
         };
-        Txn { session: u64::from(head.as_bytes()[0] - b'0'), ending, ops: words.map(op).collect() }
+        Txn { session: u64::from(head.as_bytes()[0] - b'0'), outcome, ops: words.map(op).collect() }
     };
     text.split('|').map(txn).collect()
 }
@@ -92,7 +92,7 @@ pub(crate) fn history(txns: &[Txn]) -> Transactions {
                 values: Some(values.iter().map(|value| (*value).into()).collect()),
             },
         });
-        builder.complete(id, txn.ending, Some(moment()), steps).unwrap();
+        builder.complete(id, txn.outcome, Some(moment()), steps).unwrap();
     }
     builder.finish()
 }
@@ -119,11 +119,11 @@ pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
     }
 
     let optional: Vec<usize> = (0..txns.len())
-        .filter(|at| txns[*at].ending == TransactionOutcome::Indeterminate)
+        .filter(|at| txns[*at].outcome == TransactionOutcome::Indeterminate)
         .collect();
     (0..1_u32 << optional.len()).any(|chosen| {
         let included: Vec<usize> = (0..txns.len())
-            .filter(|at| match txns[*at].ending {
+            .filter(|at| match txns[*at].outcome {
                 TransactionOutcome::Committed => true,
                 TransactionOutcome::Aborted => false,
                 TransactionOutcome::Indeterminate => {
@@ -143,9 +143,9 @@ pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
 
 /// Whether `order` is a valid commit order at this level.
 pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> bool {
-    let has_ending = |ending| move |at: &usize| txns[*at].ending == ending;
-    let committed = (0..txns.len()).filter(has_ending(TransactionOutcome::Committed));
-    if order.iter().any(has_ending(TransactionOutcome::Aborted))
+    let has_outcome = |outcome| move |at: &usize| txns[*at].outcome == outcome;
+    let committed = (0..txns.len()).filter(has_outcome(TransactionOutcome::Committed));
+    if order.iter().any(has_outcome(TransactionOutcome::Aborted))
         || !{ committed }.all(|at| order.contains(&at))
     {
         return false;
@@ -165,7 +165,7 @@ pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> boo
 fn reads(txns: &[Txn], included: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
     let mut all = Vec::new();
     for &reader in included {
-        if txns[reader].ending != TransactionOutcome::Committed {
+        if txns[reader].outcome != TransactionOutcome::Committed {
             continue;
         }
         let mut own: BTreeMap<u8, Vec<i64>> = BTreeMap::new();
@@ -269,13 +269,13 @@ impl Case<'_> {
     fn is_real_time(&self, one: usize, other: usize) -> bool {
         self.level == Consistency::StrictSerializable
             && one < other
-            && self.txns[one].ending == TransactionOutcome::Committed
+            && self.txns[one].outcome == TransactionOutcome::Committed
     }
 
     fn is_session(&self, one: usize, other: usize) -> bool {
         one < other
             && self.txns[one].session == self.txns[other].session
-            && self.txns[one].ending == TransactionOutcome::Committed
+            && self.txns[one].outcome == TransactionOutcome::Committed
     }
 
     /// Session order or reads-from.

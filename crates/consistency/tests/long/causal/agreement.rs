@@ -174,7 +174,7 @@ fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
         let key = ops[index].key;
         let is_written = value == 0 || ops[value as usize - 1].written.is_some();
         let is_same = value == 0 || ops[value as usize - 1].key == key;
-        if ops[index].ending != TransactionOutcome::Aborted
+        if ops[index].outcome != TransactionOutcome::Aborted
             && ops[index].read.is_some()
             && is_written
             && is_same

@@ -22,12 +22,12 @@ impl Facts {
     pub(crate) fn of(history: &[Op]) -> Self {
         // An indeterminate write happened if an operation that happened read its value.
         let mut happened: Vec<bool> =
-            history.iter().map(|op| op.ending == TransactionOutcome::Committed).collect();
+            history.iter().map(|op| op.outcome == TransactionOutcome::Committed).collect();
         for _ in history {
             for (index, op) in history.iter().enumerate() {
                 let mut readers = history.iter().zip(&happened).filter(|(_, happened)| **happened);
                 let is_read = readers.any(|(it, _)| it.key == op.key && it.read == op.written);
-                happened[index] |= op.ending == TransactionOutcome::Indeterminate
+                happened[index] |= op.outcome == TransactionOutcome::Indeterminate
                     && op.written.is_some()
                     && is_read;
             }
@@ -38,7 +38,7 @@ impl Facts {
         let mut sessions = Vec::new();
         for (a, first) in ops.iter().enumerate() {
             for (b, second) in ops.iter().enumerate().skip(a + 1) {
-                if first.session == second.session && first.ending == TransactionOutcome::Committed
+                if first.session == second.session && first.outcome == TransactionOutcome::Committed
                 {
                     sessions.push((a, b));
                 }

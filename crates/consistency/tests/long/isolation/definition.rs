@@ -17,7 +17,7 @@ pub(crate) fn satisfies(history: &Transactions, level: Consistency) -> bool {
         .map(|number| history.get(OperationId(number)).expect("a transaction"))
         .collect();
     let indeterminate: Vec<usize> = (0..all.len())
-        .filter(|number| all[*number].ending == TransactionOutcome::Indeterminate)
+        .filter(|number| all[*number].outcome == TransactionOutcome::Indeterminate)
         .collect();
 
     (0..1_usize << indeterminate.len()).any(|choice| {
@@ -26,7 +26,7 @@ pub(crate) fn satisfies(history: &Transactions, level: Consistency) -> bool {
                 let index = indeterminate.iter().position(|other| other == number);
                 match index {
                     Some(index) => choice >> index & 1 == 1,
-                    None => all[*number].ending == TransactionOutcome::Committed,
+                    None => all[*number].outcome == TransactionOutcome::Committed,
                 }
             })
             .collect();
@@ -45,12 +45,12 @@ pub(crate) fn is_witness(
         .collect();
     let chosen: Vec<usize> = witness.iter().map(|id| id.0).collect();
     let committed =
-        (0..all.len()).filter(|number| all[*number].ending == TransactionOutcome::Committed);
+        (0..all.len()).filter(|number| all[*number].outcome == TransactionOutcome::Committed);
 
     let mut order = Vec::new();
     committed.into_iter().all(|number| chosen.contains(&number))
         && chosen.iter().all(|next| {
-            let fits = all[*next].ending != TransactionOutcome::Aborted
+            let fits = all[*next].outcome != TransactionOutcome::Aborted
                 && !order.contains(next)
                 && may_follow(&all, &chosen, &order, *next, level);
             order.push(*next);
@@ -116,7 +116,7 @@ fn may_follow(
 fn is_session(all: &[Transaction], earlier: usize, later: usize) -> bool {
     earlier < later
         && all[earlier].process == all[later].process
-        && all[earlier].ending == TransactionOutcome::Committed
+        && all[earlier].outcome == TransactionOutcome::Committed
 }
 
 fn is_earlier(all: &[Transaction], earlier: usize, later: usize) -> bool {
@@ -140,7 +140,7 @@ fn explains(all: &[Transaction], snapshot: &[usize], reader: usize) -> bool {
     for writer in snapshot {
         run(&mut state, &all[*writer], false);
     }
-    let is_committed = all[reader].ending == TransactionOutcome::Committed;
+    let is_committed = all[reader].outcome == TransactionOutcome::Committed;
     run(&mut state, &all[reader], is_committed)
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             })
         };
         let rank = |number: &usize| {
-            let is_aborted = all[*number].ending == TransactionOutcome::Aborted;
+            let is_aborted = all[*number].outcome == TransactionOutcome::Aborted;
             (is_aborted, !core.contains(&OperationId(*number)))
         };
         let writer = (0..all.len()).filter(wrote).min_by_key(rank);
@@ -215,7 +215,7 @@ pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
 
         let new_id = builder.invoke(transaction.process, transaction.call);
         let end = transaction.end;
-        builder.complete(new_id, transaction.ending, end, kept).expect("operation is open");
+        builder.complete(new_id, transaction.outcome, end, kept).expect("operation is open");
     }
     builder.finish()
 }

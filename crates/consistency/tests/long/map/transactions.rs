@@ -74,14 +74,14 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
             });
         }
 
-        let ending = match below(g, 16) {
+        let outcome = match below(g, 16) {
             0 => TransactionOutcome::Aborted,
             1 => TransactionOutcome::Indeterminate,
             _ => TransactionOutcome::Committed,
         };
-        let done = builder.complete(id, ending, Some(at(end)), steps);
+        let done = builder.complete(id, outcome, Some(at(end)), steps);
         done.expect("operation is open");
-        if ending != TransactionOutcome::Aborted || below(g, 4) == 0 {
+        if outcome != TransactionOutcome::Aborted || below(g, 4) == 0 {
             snapshots.push(written);
             own_views[client] = view;
         }

@@ -52,15 +52,15 @@ pub(crate) fn random(random: &mut Random, is_list: bool) -> Vec<Txn> {
             }
         }
 
-        let ending = match random.below(14) {
+        let outcome = match random.below(14) {
             0 => TransactionOutcome::Aborted,
             1 | 2 => TransactionOutcome::Indeterminate,
             _ => TransactionOutcome::Committed,
         };
-        if ending != TransactionOutcome::Aborted || random.below(6) == 0 {
+        if outcome != TransactionOutcome::Aborted || random.below(6) == 0 {
             stores.push(latest);
         }
-        txns.push(Txn { session: random.below(sessions), ending, ops });
+        txns.push(Txn { session: random.below(sessions), outcome, ops });
     }
     txns
 }
@@ -159,7 +159,7 @@ fn with_stale_reads(random: &mut Random, is_list: bool) -> Vec<Txn> {
             }
         });
         let session = random.below(12);
-        txns.push(Txn { session, ending: TransactionOutcome::Committed, ops: ops.into() });
+        txns.push(Txn { session, outcome: TransactionOutcome::Committed, ops: ops.into() });
     }
     txns
 }
@@ -270,7 +270,7 @@ fn every_tiny_history(count: usize, stride: usize, is_list: bool) -> (usize, [u3
                         1 => txn.saturating_sub(1) as u64,
                         _ => 0,
                     },
-                    ending: TransactionOutcome::Committed,
+                    outcome: TransactionOutcome::Committed,
                     ops: shape
                         .iter()
                         .map(|kind| {

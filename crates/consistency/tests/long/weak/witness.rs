@@ -30,7 +30,7 @@ fn verifier_matches_definition() {
 
         // Start from the history's order, and sometimes drop, add or swap transactions.
         let mut order: Vec<usize> = (0..txns.len())
-            .filter(|at| match txns[*at].ending {
+            .filter(|at| match txns[*at].outcome {
                 TransactionOutcome::Committed => source.below(50) > 0,
                 TransactionOutcome::Aborted => source.below(50) == 0,
                 TransactionOutcome::Indeterminate => source.below(3) > 0,

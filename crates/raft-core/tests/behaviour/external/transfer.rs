@@ -297,7 +297,7 @@ fn slow_database_requests_no_part_twice() {
     let mut net = begin_catch_up();
     let end = net.now() + Duration::from_millis(900);
     net.run_until(|net| {
-        assert!(!net.wire.iter().any(|it| it.message.is_loan()));
+        assert!(!net.wire.iter().any(|it| it.message.is_catch_up()));
         net.now() >= end
     })
     .unwrap();
@@ -315,7 +315,7 @@ fn candidate_sends_no_catch_up_part() {
     net.inject(TWO, ONE, Message::TimeoutNow { term }).unwrap();
     assert_eq!(net.node(TWO).raft.role(), Role::Candidate);
     net.submit(TWO, Action::Work);
-    assert!(!net.take(TWO, THREE).iter().any(Message::is_loan));
+    assert!(!net.take(TWO, THREE).iter().any(Message::is_catch_up));
 }
 
 #[test]

@@ -92,7 +92,7 @@ fn campaign_with_legacy_nodes(net: &mut Net, legacy: &[u32]) {
         net.time_out(3);
         while let Some(packet) = net.wire.front() {
             let is_upgraded = |node: NodeId| !legacy.contains(&node.0);
-            if packet.message.is_loan() && !is_upgraded(packet.target) {
+            if packet.message.is_catch_up() && !is_upgraded(packet.target) {
                 net.wire.pop_front();
             } else {
                 net.deliver(0);

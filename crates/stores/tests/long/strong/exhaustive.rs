@@ -47,7 +47,7 @@ impl Clients<Store> for Workload {
         }
     }
 
-    fn asked(&mut self, _: usize) {
+    fn on_request(&mut self, _: usize) {
         let reads = self.0.iter();
         let reads = reads.filter(|entry| matches!(entry, Entry::ReadBegins(_)));
         let next = match (self.0.is_empty(), reads.count() as u64) {
@@ -57,7 +57,7 @@ impl Clients<Store> for Workload {
         self.0.push(next);
     }
 
-    fn heard(&mut self, _: NodeId, event: &Event) {
+    fn on_event(&mut self, _: NodeId, event: &Event) {
         self.0.push(match event {
             Event::Written { .. } => Entry::WriteEnds,
             Event::Read { id, version, .. } => Entry::ReadEnds(id.0, version.value.is_some()),

@@ -107,7 +107,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> BoundedLog<P, T> 
         message: &Message<T>,
         cluster: &Cluster<'_, P>,
     ) {
-        if !message.is_loan() {
+        if !message.is_catch_up() {
             return;
         }
 

@@ -23,7 +23,7 @@ impl Rounds {
     ) -> Result<(), Violation> {
         match *message {
             // Log catch-up reserves a round, and round zero confirms nothing.
-            _ if message.is_loan() => {}
+            _ if message.is_catch_up() => {}
             Message::AppendReply { round: 0, .. } | Message::SnapshotReply { round: 0, .. } => {}
 
             Message::Append { term, round, .. }

@@ -50,12 +50,12 @@ impl Clients<Paxos<u64>> for Proposers {
     }
 
     /// Records that the request at `index` was sent.
-    fn asked(&mut self, index: usize) {
+    fn on_request(&mut self, index: usize) {
         self.remaining.remove(index);
     }
 
     /// Records the decision in a response.
-    fn heard(&mut self, _: NodeId, event: &Event<u64>) {
+    fn on_event(&mut self, _: NodeId, event: &Event<u64>) {
         if let Event::Decided { value, .. } | Event::Learned { value } = event {
             self.has_conflict |= self.decision.is_some_and(|decision| decision != *value);
             self.decision = self.decision.or(Some(*value));

@@ -79,7 +79,7 @@ impl Clients<Raft<u64>> for RaftClients {
         writes.chain(reads).collect()
     }
 
-    fn asked(&mut self, offer: usize) {
+    fn on_request(&mut self, offer: usize) {
         if offer < self.writes.len() {
             self.writes.remove(offer);
         } else {
@@ -88,7 +88,7 @@ impl Clients<Raft<u64>> for RaftClients {
         }
     }
 
-    fn heard(&mut self, _: NodeId, event: &Event<u64>) {
+    fn on_event(&mut self, _: NodeId, event: &Event<u64>) {
         match event {
             Event::Proposed { outcome: Outcome::Committed { index, term }, .. } => {
                 self.acknowledged = self.acknowledged.max(Some((*index, *term)));

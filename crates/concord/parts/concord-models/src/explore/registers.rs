@@ -88,12 +88,12 @@ impl Clients<Store> for RegisterClients {
         self.waiting().map(offer).collect()
     }
 
-    fn asked(&mut self, index: usize) {
+    fn on_request(&mut self, index: usize) {
         let client = self.waiting().nth(index);
         self.history.extend(client.map(HistoryEvent::Invoke));
     }
 
-    fn heard(&mut self, _: NodeId, event: &Event) {
+    fn on_event(&mut self, _: NodeId, event: &Event) {
         let (id, response) = match event {
             Event::Written { id, .. } => (id, Response::Written),
             Event::Read { id, version, .. } => {

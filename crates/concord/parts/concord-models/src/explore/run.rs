@@ -4,7 +4,7 @@ use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
+use explorer::{Clients, Counts, Explorable, ExploreError, Explorer, StopReason};
 use simulator::diagram::Finding;
 use simulator::diagram::space_time::{LineKind, Row, SpaceTime};
 use transport::{Describe, NodeId};
@@ -134,13 +134,13 @@ pub struct Found {
     /// The size of the explored state space.
     pub counts: Counts,
     /// Why the search ended.
-    pub ended: Ended,
+    pub stop_reason: StopReason,
     /// Whether the invariants hold.
     pub verdict: Verdict,
     /// Every trace of at most this many steps satisfies the invariants.
     pub steps_held: u32,
     /// The counterexample trace, as text.
-    pub story: Option<String>,
+    pub trace: Option<String>,
     /// The counterexample, or else the longest trace.
     pub diagram: SpaceTime,
     /// Why the search is inconclusive.
@@ -152,7 +152,7 @@ pub struct Found {
 impl Found {
     /// Records why the caller stopped the search, if it did.
     pub fn explain(&mut self, reason: Option<&str>) {
-        if let (Ended::Stopped, Some(reason)) = (self.ended, reason) {
+        if let (StopReason::Stopped, Some(reason)) = (self.stop_reason, reason) {
             let steps = self.steps_held;
             self.doubts = vec![format!("{reason}: every run of up to {steps} steps holds")];
         }
@@ -235,7 +235,7 @@ where
 
     let mut diagram = explored.diagram_with_rows("", rows);
     diagram.separate_responses(is_response);
-    let story = explored.violation.as_ref().map(|violation| {
+    let trace = explored.violation.as_ref().map(|violation| {
         let headline = format!("violated after {} steps: {}", violation.way.len(), violation.rule);
         diagram.end(Finding::Violated, &headline);
         format_trace(&headline, &diagram, run.scene)
@@ -243,7 +243,7 @@ where
 
     Ok(Found {
         counts: explored.counts,
-        ended: explored.ended,
+        stop_reason: explored.stop_reason,
         verdict: match &explored.violation {
             Some(_) => Verdict::Violated,
             None if explored.holds() => Verdict::Holds,
@@ -251,7 +251,7 @@ where
         },
         steps_held: explored.steps_held,
         doubts: explored.doubts(),
-        story,
+        trace,
         diagram,
         reached: reached.list(),
     })

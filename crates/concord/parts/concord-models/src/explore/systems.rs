@@ -33,7 +33,7 @@ impl System {
     }
 
     /// The invariants that are checked, as text.
-    pub const fn promise(self) -> &'static str {
+    pub const fn guarantee(self) -> &'static str {
         match self {
             Self::Raft => raft::GUARANTEES,
             Self::Paxos => paxos::GUARANTEES,

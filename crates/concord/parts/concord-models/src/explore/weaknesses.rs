@@ -12,19 +12,19 @@ pub struct Weakness {
     /// The value of `--weaken`.
     pub name: &'static str,
     /// The safety check, with its source.
-    pub guard: &'static str,
+    pub check: &'static str,
     /// The configuration that detects the bug, if one does.
     pub own_run: Option<Run>,
     /// Why no small configuration detects the bug, and the test that does.
     pub unnoticed: Option<&'static str>,
 }
 
-const fn detected_by(run: Run, name: &'static str, guard: &'static str) -> Weakness {
-    Weakness { name, guard, own_run: Some(run), unnoticed: None }
+const fn detected_by(run: Run, name: &'static str, check: &'static str) -> Weakness {
+    Weakness { name, check, own_run: Some(run), unnoticed: None }
 }
 
-const fn undetected(name: &'static str, guard: &'static str, reason: &'static str) -> Weakness {
-    Weakness { name, guard, own_run: None, unnoticed: Some(reason) }
+const fn undetected(name: &'static str, check: &'static str, reason: &'static str) -> Weakness {
+    Weakness { name, check, own_run: None, unnoticed: Some(reason) }
 }
 
 /// The bugs that can be injected into a protocol.

@@ -379,7 +379,7 @@ impl Player {
 
         let sent = self.diagram.point(self.step);
         for envelope in self.cluster.wire.drain(..) {
-            if self.has_catch_up || !envelope.message.is_loan() {
+            if self.has_catch_up || !envelope.message.is_catch_up() {
                 let link = Link { source: envelope.source, target: envelope.target };
                 self.in_flight.push_back(InFlight { link, message: envelope.message, sent });
             }
@@ -391,7 +391,7 @@ impl Player {
 
     /// Explains the first request for log catch-up, which changes who can win an election.
     fn note_catch_up(&mut self, node: NodeId) {
-        if !self.has_noted_catch_up && self.in_flight.iter().any(|it| it.message.is_loan()) {
+        if !self.has_noted_catch_up && self.in_flight.iter().any(|it| it.message.is_catch_up()) {
             self.has_noted_catch_up = true;
             let text = format!(
                 "note: {node} begins a log catch-up, so a node with an old log may win. The paper has no \

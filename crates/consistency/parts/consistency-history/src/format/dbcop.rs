@@ -131,9 +131,9 @@ fn transaction(
     comma(cursor, is_first)?;
     let line = cursor.line(cursor.offset());
     let node = json::value::<false>(cursor, 3)?;
-    let (ending, steps) = parse_transaction(cursor, &node, texts)?;
+    let (outcome, steps) = parse_transaction(cursor, &node, texts)?;
     progress.position = Position::Transaction { is_first: false };
-    Ok(Item::Whole(line, ending, steps))
+    Ok(Item::Whole(line, outcome, steps))
 }
 
 fn comma(cursor: &mut Cursor<'_>, is_first: bool) -> Result<(), Error> {
@@ -150,7 +150,7 @@ fn parse_transaction(
     texts: &mut StringCache,
 ) -> Result<(TransactionOutcome, Vec<MicroOperation>), Error> {
     let mut events = None;
-    let mut ending = None;
+    let mut outcome = None;
     let Tree::Map(entries) = &node.tree else {
         return Err(cursor.error(node.offset, "a transaction, which is an object"));
     };
@@ -165,7 +165,7 @@ fn parse_transaction(
                 } else {
                     TransactionOutcome::Aborted
                 };
-                ending.replace(known).is_none()
+                outcome.replace(known).is_none()
             }
             (Some("committed" | "success"), _) => {
                 return Err(cursor.error(value.offset, "true or false"));
@@ -177,7 +177,7 @@ fn parse_transaction(
         }
     }
 
-    let (Some(events), Some(ending)) = (events, ending) else {
+    let (Some(events), Some(outcome)) = (events, outcome) else {
         let expected = "a transaction with events and committed";
         return Err(cursor.error(node.offset, expected));
     };
@@ -186,14 +186,14 @@ fn parse_transaction(
     for event in events {
         if let Some(step) = step(cursor, event, texts)? {
             steps.push(match step {
-                MicroOperation::Read { key, .. } if ending != TransactionOutcome::Committed => {
+                MicroOperation::Read { key, .. } if outcome != TransactionOutcome::Committed => {
                     MicroOperation::Read { key, value: None }
                 }
                 step => step,
             });
         }
     }
-    Ok((ending, steps))
+    Ok((outcome, steps))
 }
 
 const EVENT: &str = "an event such as {\"Write\":{\"variable\":0,\"version\":1}} or [\"w\",0,1]";

@@ -81,18 +81,18 @@ impl Assembler {
             return self.without_call(event, at);
         };
 
-        let ending = match event.kind {
+        let outcome = match event.kind {
             EventKind::Ok => TransactionOutcome::Committed,
             EventKind::Fail => TransactionOutcome::Aborted,
             EventKind::Info | EventKind::Invoke => TransactionOutcome::Indeterminate,
         };
-        if ending != TransactionOutcome::Committed {
-            return self.builder.complete(open.id, ending, None, open.plan);
+        if outcome != TransactionOutcome::Committed {
+            return self.builder.complete(open.id, outcome, None, open.plan);
         }
 
         // If the completion omits the steps, the results of the reads stay unknown.
         let Some(steps) = event.steps else {
-            return self.builder.complete(open.id, ending, Some(at), open.plan);
+            return self.builder.complete(open.id, outcome, Some(at), open.plan);
         };
 
         let (line, opened_line) = (event.line, open.line);
@@ -103,7 +103,7 @@ impl Assembler {
         if !is_same_plan(&open.plan, &steps) {
             return Err(Error::PairDiffers { line, opened_line });
         }
-        self.builder.complete(open.id, ending, Some(at), steps)
+        self.builder.complete(open.id, outcome, Some(at), steps)
     }
 
     fn without_call(&mut self, event: TransactionEvent, at: Moment) -> Result<(), Error> {
@@ -126,11 +126,11 @@ impl Assembler {
         let id = self.builder.invoke(process, call);
         self.builder.record_line(event.line);
 
-        let ending = match event.kind {
+        let outcome = match event.kind {
             EventKind::Ok => TransactionOutcome::Committed,
             _ => TransactionOutcome::Indeterminate,
         };
-        self.builder.complete(id, ending, Some(at), event.steps.unwrap_or_default())
+        self.builder.complete(id, outcome, Some(at), event.steps.unwrap_or_default())
     }
 
     fn begin(&mut self, event: TransactionEvent, at: Moment) -> Result<(), Error> {
@@ -177,8 +177,8 @@ impl Assembler {
 
         let open = core::mem::take(&mut self.open).into_values();
         for open in open.chain(self.anonymous.take()) {
-            let ending = TransactionOutcome::Indeterminate;
-            self.builder.complete(open.id, ending, None, open.plan)?;
+            let outcome = TransactionOutcome::Indeterminate;
+            self.builder.complete(open.id, outcome, None, open.plan)?;
         }
 
         let mut history = self.builder.finish();

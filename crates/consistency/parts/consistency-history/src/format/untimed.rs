@@ -65,7 +65,7 @@ impl Assembler {
                 self.session = self.session.saturating_add(1);
                 Ok(())
             }
-            Item::Whole(line, ending, steps) => self.add(self.session, line, ending, steps),
+            Item::Whole(line, outcome, steps) => self.add(self.session, line, outcome, steps),
             Item::NumberedStep(step) => self.interleaved.take(step),
             _ => Ok(()),
         }
@@ -80,7 +80,7 @@ impl Assembler {
         &mut self,
         session: u64,
         line: u64,
-        ending: TransactionOutcome,
+        outcome: TransactionOutcome,
         steps: Vec<MicroOperation>,
     ) -> Result<(), Error> {
         if steps.is_empty() {
@@ -88,7 +88,7 @@ impl Assembler {
         }
         let id = self.builder.invoke(ProcessId(session), NO_TIME);
         self.builder.record_line(line);
-        self.builder.complete(id, ending, Some(NO_TIME), steps)
+        self.builder.complete(id, outcome, Some(NO_TIME), steps)
     }
 
     pub(super) fn finish(mut self) -> Result<Transactions, Error> {
@@ -105,7 +105,7 @@ impl Assembler {
                 continue;
             };
             let steps = part.iter().map(Step::micro_operation).collect();
-            self.add(header.session, header.line, header.ending, steps)?;
+            self.add(header.session, header.line, header.outcome, steps)?;
         }
 
         let mut history = self.builder.finish();
@@ -139,7 +139,7 @@ struct Step {
 struct Header {
     session: u64,
     line: u64,
-    ending: TransactionOutcome,
+    outcome: TransactionOutcome,
 }
 
 impl Interleaved {
@@ -155,12 +155,12 @@ impl Interleaved {
         };
 
         if number == next_number {
-            let ending = if is_aborted {
+            let outcome = if is_aborted {
                 TransactionOutcome::Aborted
             } else {
                 TransactionOutcome::Committed
             };
-            self.transactions.push(Header { session: step.session, line: step.line, ending });
+            self.transactions.push(Header { session: step.session, line: step.line, outcome });
         }
         self.last = (!is_aborted).then_some((step.transaction, number));
 

@@ -97,7 +97,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
     let mut moments: Vec<(u64, bool, usize)> = Vec::new();
     for (id, header) in history.headers().iter().enumerate() {
         moments.push((header.call.position, false, id));
-        if header.ending == TransactionOutcome::Committed {
+        if header.outcome == TransactionOutcome::Committed {
             moments.push((header.end_position, true, id));
         }
     }
@@ -119,7 +119,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
         // The previous transaction of this process is still open, so write its completion first.
         if let Some(before) = open.insert(process, id) {
             let ended = history.get(OperationId(before));
-            match ended.map(|ended| (ended.ending, ended)) {
+            match ended.map(|ended| (ended.outcome, ended)) {
                 Some((TransactionOutcome::Aborted, ended)) => {
                     write_transaction_event(&mut text, &ended, EventKind::Fail)
                 }
@@ -140,7 +140,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
 
     for id in open.into_values() {
         if let Some(ended) = history.get(OperationId(id))
-            && ended.ending == TransactionOutcome::Aborted
+            && ended.outcome == TransactionOutcome::Aborted
         {
             write_transaction_event(&mut text, &ended, EventKind::Fail);
         }

@@ -57,7 +57,7 @@ impl Transactions {
             let micros = self.micros_of(transaction).iter();
             let mut writes = micros.filter(|it| it.is_write() && it.value == number);
             let duplicate = writes.find(|write| is_read.get(write.key as usize) == Some(&true));
-            if let Some(write) = duplicate.filter(|_| header.ending != TransactionOutcome::Aborted)
+            if let Some(write) = duplicate.filter(|_| header.outcome != TransactionOutcome::Aborted)
             {
                 return Err(NotCheckable::WrittenTwice {
                     key: self.key(write.key),
@@ -84,7 +84,7 @@ impl Transactions {
 
             // The notation cannot express a read without a result. Such a read constrains nothing,
             // so drop it.
-            let is_committed = transaction.ending == TransactionOutcome::Committed;
+            let is_committed = transaction.outcome == TransactionOutcome::Committed;
             transaction.steps.retain(|step| !is_committed || !step.is_unrecorded());
 
             let call = transaction.call;
@@ -98,7 +98,7 @@ impl Transactions {
                 error: None,
                 time_ns,
             };
-            let kind = match transaction.ending {
+            let kind = match transaction.outcome {
                 TransactionOutcome::Committed => EventKind::Ok,
                 TransactionOutcome::Aborted => EventKind::Fail,
                 TransactionOutcome::Indeterminate => EventKind::Info,
@@ -138,7 +138,7 @@ impl Transactions {
 
         let headers = self.headers().iter();
         let calls = headers.clone().map(|it| (it.call.position, it.call.time_ns));
-        let ended = headers.filter(|it| it.ending == TransactionOutcome::Committed);
+        let ended = headers.filter(|it| it.outcome == TransactionOutcome::Committed);
         let mut events: Vec<_> =
             calls.chain(ended.map(|it| (it.end_position, it.end_time_ns))).collect();
         events.arrange_by_key(|(position, _)| *position);
@@ -158,7 +158,8 @@ impl Transactions {
     fn has_valid_times(&self) -> bool {
         self.headers().iter().all(|it| {
             it.call.time_ns.is_some()
-                && (it.ending != TransactionOutcome::Committed || it.call.time_ns <= it.end_time_ns)
+                && (it.outcome != TransactionOutcome::Committed
+                    || it.call.time_ns <= it.end_time_ns)
         })
     }
 

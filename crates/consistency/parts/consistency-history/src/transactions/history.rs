@@ -144,7 +144,7 @@ impl Micro {
 pub struct Header {
     /// Sessions are counted from zero in the order of their first transactions.
     pub session: u32,
-    pub ending: TransactionOutcome,
+    pub outcome: TransactionOutcome,
     pub first: u32,
     pub count: u32,
     pub call: Moment,
@@ -203,8 +203,8 @@ pub struct Transaction {
     /// The moment of its commit; `None` when it did not commit or its end is unknown.
     pub end: Option<Moment>,
     /// How it ended.
-    #[doc(alias = "outcome")]
-    pub ending: TransactionOutcome,
+    #[cfg_attr(feature = "serde", serde(rename = "ending"))]
+    pub outcome: TransactionOutcome,
     /// Its steps.
     pub steps: Vec<MicroOperation>,
 }
@@ -247,7 +247,7 @@ impl Transactions {
             process: self.process(header.session),
             call: header.call,
             end: (header.end_position != u64::MAX).then_some(end),
-            ending: header.ending,
+            outcome: header.outcome,
             steps: self.micros_of(id.0).iter().map(|micro| self.step(*micro)).collect(),
         })
     }
@@ -271,7 +271,7 @@ impl Transactions {
     #[doc(hidden)]
     pub fn is_tie(&self, earlier: &Header, later: &Header) -> bool {
         earlier.session == later.session
-            && earlier.ending == TransactionOutcome::Committed
+            && earlier.outcome == TransactionOutcome::Committed
             && earlier.end_time_ns.is_some()
             && earlier.end_time_ns == later.call.time_ns
             && earlier.call.position < later.call.position
@@ -401,8 +401,8 @@ impl Transactions {
 
     #[doc(hidden)]
     #[inline]
-    pub fn ending(&self, transaction: u32) -> Option<TransactionOutcome> {
-        Some(self.headers.get(transaction as usize)?.ending)
+    pub fn outcome(&self, transaction: u32) -> Option<TransactionOutcome> {
+        Some(self.headers.get(transaction as usize)?.outcome)
     }
 
     #[doc(hidden)]
@@ -559,7 +559,7 @@ impl Builder {
         let id = OperationId(self.history.headers.len());
         self.history.headers.push(Header {
             session,
-            ending: TransactionOutcome::Indeterminate,
+            outcome: TransactionOutcome::Indeterminate,
             first: OPEN,
             count: 0,
             call,
@@ -584,7 +584,7 @@ impl Builder {
     pub fn complete(
         &mut self,
         id: OperationId,
-        ending: TransactionOutcome,
+        outcome: TransactionOutcome,
         at: Option<Moment>,
         steps: impl IntoIterator<Item = MicroOperation>,
     ) -> Result<(), Error> {
@@ -602,10 +602,10 @@ impl Builder {
         let count = self.history.micros.len().saturating_sub(first) as u32;
 
         if let Some(header) = self.history.headers.get_mut(id.0) {
-            header.ending = ending;
+            header.outcome = outcome;
             header.first = first as u32;
             header.count = count;
-            if let (Some(at), TransactionOutcome::Committed) = (at, ending) {
+            if let (Some(at), TransactionOutcome::Committed) = (at, outcome) {
                 header.end_position = at.position.max(header.call.position);
                 header.end_time_ns = at.time_ns;
             }

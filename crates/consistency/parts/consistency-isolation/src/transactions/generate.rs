@@ -126,7 +126,7 @@ enum Step {
 
 struct Draft {
     session: u32,
-    ending: TransactionOutcome,
+    outcome: TransactionOutcome,
     /// The commit time.
     moment: u64,
     steps_end: u32,
@@ -212,7 +212,7 @@ impl<'a> Generator<'a> {
         let replica = session.checked_rem(self.replicas.len()).unwrap_or(0);
         self.deliver(replica);
 
-        let ending = match self.random.percent(self.plan.faults_percent) {
+        let outcome = match self.random.percent(self.plan.faults_percent) {
             true => TransactionOutcome::Aborted,
             false if self.random.percent(self.plan.faults_percent) => {
                 TransactionOutcome::Indeterminate
@@ -265,7 +265,7 @@ impl<'a> Generator<'a> {
             self.steps.push(Step::Read { key, version });
         }
 
-        let takes_effect = match ending {
+        let takes_effect = match outcome {
             TransactionOutcome::Committed => true,
             TransactionOutcome::Aborted => false,
             TransactionOutcome::Indeterminate => self.random.below(2) == 0,
@@ -274,14 +274,14 @@ impl<'a> Generator<'a> {
             self.commit(replica, &own);
         }
         if let (Some(last), TransactionOutcome::Committed) =
-            (self.session_moments.get_mut(session), ending)
+            (self.session_moments.get_mut(session), outcome)
         {
             *last = self.moment.saturating_add(1);
         }
 
         self.drafts.push(Draft {
             session: session as u32,
-            ending,
+            outcome,
             moment: u64::from(self.moment),
             steps_end: self.steps.len() as u32,
         });
@@ -395,19 +395,19 @@ impl<'a> Generator<'a> {
         let id = builder.invoke(ProcessId(u64::from(draft.session)), Moment::at(call));
         let operations = steps.iter().enumerate().map(|(index, step)| {
             let earlier = steps.get(..index).unwrap_or_default();
-            self.to_micro_operation(*step, earlier, draft.ending)
+            self.to_micro_operation(*step, earlier, draft.outcome)
         });
         // A transaction that was just invoked is open, so this call cannot fail.
-        let _ = builder.complete(id, draft.ending, Some(Moment::at(end)), operations);
+        let _ = builder.complete(id, draft.outcome, Some(Moment::at(end)), operations);
     }
 
     fn to_micro_operation(
         &self,
         step: Step,
         earlier: &[Step],
-        ending: TransactionOutcome,
+        outcome: TransactionOutcome,
     ) -> MicroOperation {
-        let has_results = ending == TransactionOutcome::Committed;
+        let has_results = outcome == TransactionOutcome::Committed;
         let name = |key: u32| Value::Int(i64::from(key));
         let number = |value: u32| Value::Int(i64::from(value));
 

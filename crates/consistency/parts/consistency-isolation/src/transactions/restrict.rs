@@ -58,7 +58,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
 
     for (transaction, header) in history.headers().iter().enumerate() {
         let is_kept = core.binary_search(&OperationId(transaction)).is_ok();
-        let is_aborted = header.ending == super::TransactionOutcome::Aborted;
+        let is_aborted = header.outcome == super::TransactionOutcome::Aborted;
         for micro in history.micros_of(transaction) {
             if !micro.is_write() {
                 continue;
@@ -91,7 +91,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
         let new_id = builder.invoke(history.process(header.session), header.call);
         let end = Moment { position: header.end_position, time_ns: header.end_time_ns };
         // A transaction that was just invoked is open, so this call cannot fail.
-        let _ = builder.complete(new_id, header.ending, Some(end), steps);
+        let _ = builder.complete(new_id, header.outcome, Some(end), steps);
     }
     builder.finish()
 }

@@ -36,7 +36,7 @@ pub(super) fn decide(
     history: &Transactions,
     budget: &mut Budget<'_>,
 ) -> Result<Vec<OperationId>, Stop> {
-    let is_committed = |it: u32| history.ending(it) == Some(TransactionOutcome::Committed);
+    let is_committed = |it: u32| history.outcome(it) == Some(TransactionOutcome::Committed);
     let mut lists: IndexedMap<u32, Longest> = IndexedMap::new();
     let mut writers: BTreeMap<(u32, u32), u32> = BTreeMap::new();
     for reader in 0..history.len() as u32 {
@@ -99,7 +99,7 @@ pub(super) fn decide(
 fn is_appended(history: &Transactions, key: u32, value: u32) -> bool {
     (0..history.len()).any(|transaction| {
         let mut micros = history.micros_of(transaction).iter();
-        history.ending(transaction as u32) != Some(TransactionOutcome::Aborted)
+        history.outcome(transaction as u32) != Some(TransactionOutcome::Aborted)
             && micros.any(|it| (it.kind, it.key, it.value) == (MicroKind::Append, key, value))
     })
 }

@@ -127,7 +127,7 @@ fn appends_are_in_order(history: &Transactions, positions: &[usize]) -> Result<(
     let mut longest: BTreeMap<u32, &[u32]> = BTreeMap::new();
     let headers = history.headers().iter().enumerate();
     for (transaction, _) in
-        headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed)
+        headers.filter(|(_, header)| header.outcome == TransactionOutcome::Committed)
     {
         for step in history.micros_of(transaction) {
             let list = history.list(*step);

@@ -49,7 +49,6 @@ impl<'a> Event<'a> {
     }
 
     /// Returns the node's role, if the event is a change of its role or its round.
-    #[doc(hidden)]
     #[must_use]
     pub fn new_role(&self) -> Option<&'a str> {
         let state = self.state()?;

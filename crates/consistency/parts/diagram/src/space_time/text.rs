@@ -34,7 +34,6 @@ impl SpaceTime {
     }
 
     /// Returns the lines of [`text`](Self::text).
-    #[doc(hidden)]
     #[must_use]
     pub fn lines(&self) -> Vec<Line<'_>> {
         self.lines_of(|_| true)

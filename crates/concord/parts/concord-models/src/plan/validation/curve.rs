@@ -45,7 +45,7 @@ pub(super) struct Experiment {
     pub(super) delay: Delay,
     /// The duration of an fsync.
     pub(super) sync_ns: u64,
-    pub(super) asks: ReadFanout,
+    pub(super) read_fanout: ReadFanout,
     /// The delays between the completion of the write and the start of each read.
     pub(super) ages_ns: Vec<u64>,
     pub(super) trials: u64,
@@ -101,7 +101,7 @@ pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
         name: "",
         delay: Delay::ZERO,
         sync_ns: 0,
-        asks: ReadFanout::All,
+        read_fanout: ReadFanout::All,
         ages_ns: ages(ms(1)).to_vec(),
         trials,
         samples,
@@ -119,7 +119,7 @@ pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
             name: "uniform 0.1 to 2 ms, sync 0.2 ms",
             delay: Delay::Uniform { min_ns: 100_000, max_ns: 2_000_000 },
             sync_ns: 200_000,
-            asks: ReadFanout::Quorum,
+            read_fanout: ReadFanout::Quorum,
             ages_ns: ages(40_000).to_vec(),
             ..base
         },
@@ -147,7 +147,7 @@ pub(super) fn compare(
     let plan = Plan {
         trials: experiment.samples,
         seed: experiment.seed,
-        asks: experiment.asks,
+        read_fanout: experiment.read_fanout,
         ..Plan::default()
     };
     let sampler = Sampler::new(&network).map_err(TestbedError::new)?;
@@ -262,7 +262,7 @@ struct Measured {
 fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, TestbedError> {
     let nodes = (0..NODES).map(NodeId);
     let (read, write) = (quorums.read() as usize, quorums.write() as usize);
-    let asks = match experiment.asks {
+    let read_fanout = match experiment.read_fanout {
         ReadFanout::All => partial::ReadFanout::All,
         ReadFanout::Quorum => partial::ReadFanout::Quorum,
     };
@@ -273,7 +273,7 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
         let config = Config::new(id, nodes.clone(), read, write)?;
         let config = config.resend_after(never)?.request_timeout(never)?;
         let keys_max = usize::try_from(experiment.trials).unwrap_or(usize::MAX);
-        let config = config.keys_max(keys_max)?.read_fanout(asks);
+        let config = config.keys_max(keys_max)?.read_fanout(read_fanout);
         Ok(config.checkpoint_bytes_min(u64::MAX))
     };
     let configs: Result<Vec<Config>, _> = nodes.clone().map(config).collect();

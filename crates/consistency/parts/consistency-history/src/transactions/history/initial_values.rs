@@ -197,7 +197,7 @@ impl Transactions {
     fn committed_steps(&self) -> impl Iterator<Item = (&Header, Micro)> {
         let headers = self.headers.iter().enumerate();
         let committed =
-            headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed);
+            headers.filter(|(_, header)| header.outcome == TransactionOutcome::Committed);
         committed.flat_map(|(index, header)| {
             self.micros_of(index).iter().map(move |micro| (header, *micro))
         })

@@ -53,7 +53,7 @@ impl Transactions {
     #[must_use]
     pub fn unrecorded_transactions(&self) -> Vec<OperationId> {
         let is_unrecorded = |index: &usize| {
-            self.ending(*index as u32) == Some(TransactionOutcome::Committed)
+            self.outcome(*index as u32) == Some(TransactionOutcome::Committed)
                 && self.micros_of(*index).iter().any(|micro| micro.kind == MicroKind::ReadUnheard)
         };
         (0..self.len()).filter(is_unrecorded).map(OperationId).collect()

@@ -168,7 +168,7 @@ impl Finding {
         // Find the transaction that appended the intervening element.
         let is_match = |number: &usize| {
             let mut micros = history.micros_of(*number).iter();
-            history.ending(*number as u32) != Some(TransactionOutcome::Aborted)
+            history.outcome(*number as u32) != Some(TransactionOutcome::Aborted)
                 && micros.any(|micro| {
                     (micro.kind, micro.key, micro.value) == (MicroKind::Append, self.key, between)
                 })

@@ -38,7 +38,7 @@ impl<'a> Facts<'a> {
             is_included: history
                 .headers()
                 .iter()
-                .map(|header| header.ending == TransactionOutcome::Committed)
+                .map(|header| header.outcome == TransactionOutcome::Committed)
                 .collect(),
             reads,
             writers: Vec::new(),

@@ -392,7 +392,7 @@ impl KeyAnalyzer {
 
 fn is_aborted(history: &Transactions, transaction: u32) -> bool {
     let header = history.headers().get(transaction as usize);
-    header.is_none_or(|header| header.ending == TransactionOutcome::Aborted)
+    header.is_none_or(|header| header.outcome == TransactionOutcome::Aborted)
 }
 
 fn include(is_included: &mut [bool], writer: u32) {

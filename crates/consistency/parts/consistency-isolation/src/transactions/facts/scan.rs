@@ -67,7 +67,7 @@ impl<'a> Scan<'a> {
     pub(super) fn transaction(&mut self, number: u32, is_list: &[bool]) {
         let history = self.history;
         let header = history.headers().get(number as usize);
-        if header.is_none_or(|header| header.ending != TransactionOutcome::Committed) {
+        if header.is_none_or(|header| header.outcome != TransactionOutcome::Committed) {
             return;
         }
 

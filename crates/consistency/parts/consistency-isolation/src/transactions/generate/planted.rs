@@ -49,7 +49,7 @@ pub enum Planted {
 /// One transaction of an anomaly. Each step is `w` or `r`, a key and a value.
 pub(super) struct Draft {
     session: u64,
-    ending: TransactionOutcome,
+    outcome: TransactionOutcome,
     is_list: bool,
     steps: &'static [(char, char, i64)],
 }
@@ -139,7 +139,7 @@ impl Planted {
         template
             .map(|(index, (session, steps))| Draft {
                 session: *session,
-                ending: match (self, index) {
+                outcome: match (self, index) {
                     (Self::AbortedRead, 0) => TransactionOutcome::Aborted,
                     _ => TransactionOutcome::Committed,
                 },
@@ -172,7 +172,7 @@ impl Draft {
         });
 
         // A transaction that was just invoked is open, so this call cannot fail.
-        let _ = builder.complete(id, self.ending, Some(Moment::at(position)), steps);
+        let _ = builder.complete(id, self.outcome, Some(Moment::at(position)), steps);
     }
 }
 

@@ -293,7 +293,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
                 let (source, target) = (self.nodes.commit(before), self.nodes.start(number));
                 self.arc(source, target, Kind::Session, 0);
             }
-            if header.ending == TransactionOutcome::Committed {
+            if header.outcome == TransactionOutcome::Committed {
                 last[header.session as usize] = number;
             }
         }

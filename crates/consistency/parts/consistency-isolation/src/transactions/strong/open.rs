@@ -65,7 +65,7 @@ impl Chains {
                 continue;
             };
 
-            let is_committed = header.ending == TransactionOutcome::Committed;
+            let is_committed = header.outcome == TransactionOutcome::Committed;
             let mut chain = if is_committed { of_session[header.session as usize] } else { NONE };
             if chain == NONE {
                 chain = chains.members.len() as u32;

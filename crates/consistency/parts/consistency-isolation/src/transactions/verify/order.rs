@@ -23,7 +23,7 @@ pub(super) fn positions(
         let Some(header) = history.headers().get(operation.0) else {
             return Err(Error::WitnessStranger { operation });
         };
-        if header.ending == TransactionOutcome::Aborted {
+        if header.outcome == TransactionOutcome::Aborted {
             return Err(Error::WitnessFailed { operation });
         }
         if core::mem::replace(positions.at_mut(operation.0)?, position) != INITIAL {
@@ -32,7 +32,7 @@ pub(super) fn positions(
     }
 
     for (transaction, header) in history.headers().iter().enumerate() {
-        if header.ending == TransactionOutcome::Committed && *positions.at(transaction)? == INITIAL
+        if header.outcome == TransactionOutcome::Committed && *positions.at(transaction)? == INITIAL
         {
             return Err(Error::WitnessMisses { operation: OperationId(transaction) });
         }
@@ -51,7 +51,7 @@ pub(super) struct Commit<'a> {
 
 impl Commit<'_> {
     pub(super) fn is_committed(&self) -> bool {
-        self.header.ending == TransactionOutcome::Committed
+        self.header.outcome == TransactionOutcome::Committed
     }
 
     pub(super) fn written_keys(&self) -> impl Iterator<Item = u32> {

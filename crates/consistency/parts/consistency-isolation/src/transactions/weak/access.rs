@@ -130,7 +130,7 @@ fn follows(history: &Transactions, is_included: &[bool]) -> Vec<u32> {
         if *is_included {
             *follows = *last;
         }
-        if header.ending == TransactionOutcome::Committed {
+        if header.outcome == TransactionOutcome::Committed {
             *last = transaction;
         }
     }

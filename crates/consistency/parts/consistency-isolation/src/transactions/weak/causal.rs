@@ -110,7 +110,7 @@ impl Chains {
         let included = || access.included().filter_map(|it| Some((it, headers.get(it as usize)?)));
         for (transaction, header) in included() {
             let last = last_committed.get_mut(header.session as usize);
-            if let Some(last) = last.filter(|_| header.ending == TransactionOutcome::Committed) {
+            if let Some(last) = last.filter(|_| header.outcome == TransactionOutcome::Committed) {
                 *last = transaction;
             }
         }
@@ -126,7 +126,7 @@ impl Chains {
                 continue;
             };
 
-            let is_committed = header.ending == TransactionOutcome::Committed;
+            let is_committed = header.outcome == TransactionOutcome::Committed;
             if is_committed || (!*is_closed && transaction > count_at(&last_committed, session)) {
                 *is_closed = !is_committed;
                 *length = length.saturating_add(1);

@@ -273,7 +273,7 @@ impl<'a> Explainer<'a> {
         let (one, other) = (headers.get(seen as usize)?, headers.get(reader as usize)?);
         let is_before = one.session == other.session
             && seen < reader
-            && one.ending == TransactionOutcome::Committed;
+            && one.outcome == TransactionOutcome::Committed;
         is_before.then_some(Visibility::Session)
     }
 

@@ -237,7 +237,7 @@ pub(super) fn by_session(history: &Transactions, access: &AccessSets) -> Session
     let committed = || {
         access.included().filter_map(|transaction| {
             let header = headers.get(transaction as usize)?;
-            (header.ending == crate::transactions::TransactionOutcome::Committed)
+            (header.outcome == crate::transactions::TransactionOutcome::Committed)
                 .then_some((transaction, header.session as usize))
         })
     };
