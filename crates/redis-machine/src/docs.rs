@@ -70,7 +70,6 @@ pub mod time {}
 pub mod transactions {}
 
 /// [time]: crate::docs::time
-/// [`crates/CHANGELOG.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}
