@@ -32,13 +32,13 @@
 //! ```
 
 mod controller;
+pub use controller::Controller;
 pub(crate) use controller::Mailbox;
-pub use controller::{Change, Cluster, Controller};
 
 pub(crate) mod machine;
 #[doc(hidden)]
 pub use machine::OTHER_ORIGIN;
-pub use machine::{View, Waiting};
+pub use machine::Waiting;
 
 pub(crate) mod text;
 
@@ -237,19 +237,6 @@ impl Bootstrap {
     #[must_use]
     pub fn into_controller(self) -> Controller {
         Controller::new(self.progress.mailbox)
-    }
-
-    /// Like [`into_controller`](Self::into_controller), for a process that does not report its
-    /// peers. Background threads pass the view of `cluster` to the runtime, and execute the
-    /// requested membership changes.
-    ///
-    /// # Errors
-    ///
-    /// No thread can be started.
-    pub fn spawn_controller(self, cluster: Arc<dyn Cluster>) -> Result<Controller, Error> {
-        let controller = self.into_controller();
-        controller.spawn(&cluster)?;
-        Ok(controller)
     }
 }
 

@@ -10,7 +10,6 @@
 //! After slow work (see `steps`) the loop flushes and polls before the next part of the round. So
 //! the step limit applies to one step, and no kind of input starves the others.
 
-use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
@@ -19,7 +18,7 @@ use std::time::{Duration, Instant};
 use crossbeam_channel::{Receiver, Sender, TryRecvError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::environment::{Change, INPUTS_PER_WAKE, Management};
+use transport::environment::{INPUTS_PER_WAKE, Management};
 use transport::{Input, NodeId, Process, Warning};
 
 use crate::alarm::Alarm;
@@ -31,8 +30,6 @@ use crate::{Error, Handler, LinkStatus, Notice};
 
 /// How often the process's view of the cluster is refreshed.
 const VIEW_REFRESH_INTERVAL: Duration = Duration::from_millis(20);
-/// How often the loop polls the view and the change outcomes of a `bootstrap::Cluster`.
-const MAILBOX_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) alarm: Arc<Alarm>,
@@ -47,14 +44,7 @@ pub(crate) struct EventLoop<P: Process, H> {
     pub(crate) view_refreshed_at: Option<Instant>,
     /// Present if the node was bootstrapped by name.
     pub(crate) mailbox: Option<Arc<Mailbox>>,
-    /// Queued membership changes, each with a channel for its outcome. Without a channel, the
-    /// outcome goes to the life cycle.
-    pub(crate) changes: VecDeque<(Change, Option<OutcomeSender>)>,
-    /// Whether the first queued change is in progress.
-    pub(crate) is_changing: bool,
 }
-
-type OutcomeSender = Sender<Result<NodeId, String>>;
 
 /// A command from the node's handle to its event loop.
 pub(crate) enum Command<P> {
@@ -62,7 +52,6 @@ pub(crate) enum Command<P> {
     Links(Sender<(Vec<LinkStatus>, u64, u64)>),
     Connect(NodeId, String),
     Disconnect(NodeId),
-    Change(Change, OutcomeSender),
     Stop,
 }
 
@@ -205,36 +194,22 @@ where
         let lifecycle = &mut self.core.outputs.sockets.lock().lifecycle;
         lifecycle.observe(view, peers);
         if let Some(mailbox) = &self.mailbox {
-            mailbox.exchange(lifecycle);
+            mailbox.publish(lifecycle);
         }
     }
 
-    /// Delivers the outcome of the current membership change, and starts the next one.
+    /// Delivers the outcome of the current membership change, and starts the next one. The life
+    /// cycle requests a change only after the outcome of the previous one.
     fn advance_changes(&mut self) -> Result<(), Error> {
-        if let Some(mailbox) = &self.mailbox {
-            let outputs = &mut self.core.outputs;
-            self.changes.extend(outputs.sockets.lock().change.take().map(|change| (change, None)));
-            outputs.change_outcome =
-                outputs.change_outcome.take().or_else(|| mailbox.take_outcome());
-        }
-
         if let Some(outcome) = self.core.outputs.change_outcome.take() {
-            self.is_changing = false;
             self.view_refreshed_at = None;
-            match self.changes.pop_front() {
-                Some((_, Some(sender))) => drop(sender.send(outcome)),
-                _ => self.core.outputs.sockets.lock().lifecycle.changed(outcome),
-            }
+            self.core.outputs.sockets.lock().lifecycle.changed(outcome);
         }
 
-        let Some((change, sender)) = self.changes.front().filter(|_| !self.is_changing) else {
-            return Ok(());
-        };
-        self.is_changing = true;
-        match (Management::change_request(&self.core.process, change), &self.mailbox) {
-            (Some(request), _) => self.core.step(Input::Request(request))?,
-            (None, Some(mailbox)) if sender.is_none() => mailbox.request(change.clone()),
-            (None, _) => {
+        let Some(change) = self.core.outputs.sockets.lock().change.take() else { return Ok(()) };
+        match Management::change_request(&self.core.process, &change) {
+            Some(request) => self.core.step(Input::Request(request))?,
+            None => {
                 self.core.outputs.change_outcome =
                     Some(Err("the process does not support membership changes".into()));
             }
@@ -271,9 +246,6 @@ where
                     sockets.lock().lifecycle.connect(peer, address)
                 }
                 Ok(Command::Disconnect(peer)) => sockets.lock().lifecycle.disconnect(peer),
-                Ok(Command::Change(change, sender)) => {
-                    self.changes.push_back((change, Some(sender)))
-                }
                 Ok(Command::Stop) | Err(TryRecvError::Disconnected) => return true,
                 Err(TryRecvError::Empty) => break,
             }
@@ -370,12 +342,7 @@ where
     fn wait(&mut self, is_busy: bool, now: Instant) -> Result<(), Error> {
         self.alarm.arm();
         let has_work = is_busy || self.has_work() || self.has_own_message();
-        let timeout = if has_work {
-            Some(Duration::ZERO)
-        } else {
-            let mailbox = self.mailbox.as_ref().map(|_| MAILBOX_POLL_INTERVAL);
-            self.core.time_to_deadline(now).into_iter().chain(mailbox).min()
-        };
+        let timeout = if has_work { Some(Duration::ZERO) } else { self.core.time_to_deadline(now) };
         self.poll(timeout, now)
     }
 

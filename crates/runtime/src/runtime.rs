@@ -1,6 +1,5 @@
 //! `Runtime`: the handle of a running node.
 
-use std::collections::VecDeque;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +13,6 @@ use transport::environment::Management;
 use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
-use crate::bootstrap::{self, Cluster, View};
 use crate::core::{Core, Outputs};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
@@ -28,8 +26,6 @@ use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
 use crate::{Config, DataDirectory, Error, Handler, Notice};
-
-const VIEW_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
 /// of Rust's default are too few for the deepest Lua script in a debug build.
@@ -236,8 +232,6 @@ where
             dropped_inbound: Arc::clone(&dropped_inbound),
             view_refreshed_at: None,
             mailbox,
-            changes: VecDeque::new(),
-            is_changing: false,
         };
 
         let thread = thread::Builder::new()
@@ -530,23 +524,6 @@ impl<P: Process> Runtime<P> {
     fn ring(&self) {
         // This fails only on resource exhaustion. The next round then picks up the work.
         let _ = self.alarm.ring();
-    }
-}
-
-/// A process that [reports its peers](Management::peers) needs no separate [`Cluster`] adapter.
-impl<P: Process<Request: Send>> Cluster for Runtime<P> {
-    fn view(&self) -> Option<View> {
-        let links = self.status_within(VIEW_WAIT_MAX).ok()?.links;
-        let peers =
-            self.inspect_within(VIEW_WAIT_MAX, |process| Management::peers(process)).ok()??;
-        let connected = links.iter().filter(|link| link.down.is_none());
-        Some(View::of(&peers, connected.map(|link| link.peer).collect()))
-    }
-
-    fn change(&self, change: &bootstrap::Change) -> Result<NodeId, String> {
-        let (sender, outcome) = bounded(1);
-        let command = Command::Change(change.clone().into(), sender);
-        self.call(command, &outcome, Duration::MAX).map_err(|error| error.to_string())?
     }
 }
 
