@@ -54,6 +54,7 @@ use transport::{NodeId, Time, Warning};
 use crate::lifecycle::{self, Lifecycle, Names, Settings};
 use crate::links::Directory;
 use crate::log::{Log, OsDir};
+use crate::notice::Notifier;
 use crate::sockets::Sockets;
 use crate::{Config, DataDirectory, Error, Notice, Tls, host_of, runtime, stopped};
 use machine::ADDRESSES_MAX;
@@ -65,6 +66,7 @@ const TICK: Duration = Duration::from_millis(10);
 pub struct Bootstrap {
     progress: Progress,
     tls: Option<Tls>,
+    notifier: Notifier,
     /// Held until the runtime takes the directory over.
     lock: Option<File>,
 }
@@ -139,7 +141,7 @@ impl Bootstrap {
             mailbox: Arc::default(),
             directory: data,
         };
-        Ok(Self { progress, tls, lock })
+        Ok(Self { progress, tls, notifier: Notifier::default(), lock })
     }
 
     /// Sets the expected cluster ID, like [`Config::cluster_id`]. The node then never creates a
@@ -154,6 +156,25 @@ impl Bootstrap {
     #[must_use]
     pub fn origin(mut self, origin: u64) -> Self {
         self.progress.lifecycle.configure(|settings| settings.origin = origin);
+        self
+    }
+
+    /// Sets the callback for the warnings of [`wait`](Self::wait), which say why the node is
+    /// waiting. The runtime passes later ones to [`Config::on_notice`].
+    ///
+    /// ```
+    /// use runtime::bootstrap::Bootstrap;
+    /// fn with_logging(bootstrap: Bootstrap) -> Bootstrap {
+    ///     bootstrap.on_warning(|warning| eprintln!("{}: {warning}", warning.kind))
+    /// }
+    /// ```
+    #[must_use]
+    pub fn on_warning(mut self, mut callback: impl FnMut(Warning) + Send + 'static) -> Self {
+        self.notifier = Notifier::new(move |notice| {
+            if let Notice::Warning(warning) = notice {
+                callback(warning);
+            }
+        });
         self
     }
 
@@ -173,20 +194,6 @@ impl Bootstrap {
         &mut self,
         listener: &TcpListener,
         proceed: &mut dyn FnMut(Option<&Waiting>) -> bool,
-    ) -> Result<Option<Assignment>, Error> {
-        self.wait_with_warnings(listener, &mut |waiting, _| proceed(waiting))
-    }
-
-    /// Like [`wait`](Self::wait), for a program that logs why the node is waiting. `proceed` also
-    /// receives the warnings that the runtime later passes to [`Config::on_notice`].
-    ///
-    /// # Errors
-    ///
-    /// The same as [`wait`](Self::wait).
-    pub fn wait_with_warnings(
-        &mut self,
-        listener: &TcpListener,
-        proceed: &mut dyn FnMut(Option<&Waiting>, Option<Warning>) -> bool,
     ) -> Result<Option<Assignment>, Error> {
         if self.assignment().is_some() {
             return Ok(self.assignment());
@@ -208,11 +215,8 @@ impl Bootstrap {
                 .take()
                 .map_or(Ok(()), |error| Err(self.progress.directory.explain(error)))?;
 
-            let warning = match sockets.notices.pop() {
-                Some(Notice::Warning(warning)) => Some(warning),
-                _ => None,
-            };
-            is_cancelled = !proceed(sockets.lifecycle.waiting(), warning);
+            sockets.notices.drain(..).for_each(|notice| self.notifier.notify(notice));
+            is_cancelled = !proceed(sockets.lifecycle.waiting());
         }
 
         self.progress.lifecycle = sockets.into_lifecycle();

@@ -52,7 +52,7 @@ pub(crate) use cluster_id::differ;
 pub(crate) use dialling::LinkView;
 pub use dialling::Route;
 pub use discovery::Names;
-pub use files::{File, Files, MemoryFiles, cluster_id_in, fork, give_up_peers};
+pub use files::{File, Files, MemoryFiles, cluster_id_in, exclude_peers, fork};
 pub use hello::is_guess;
 pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
 pub(crate) use log_end::accept_log_end;

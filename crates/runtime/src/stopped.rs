@@ -135,8 +135,9 @@ impl StoppedLog {
         }
     }
 
-    /// Permanently excludes all known peers. They exit with [`Error::GivenUp`] when they connect to
-    /// this node.
+    /// Permanently excludes all known peers and `others`. They exit with [`Error::GivenUp`] when
+    /// they connect to this node. Pass the lost members as `others`: the data directory has no
+    /// record of peers that last connected before the node had a storage ID.
     ///
     /// This is part of forced recovery after quorum loss: if the lost nodes return together, they
     /// must not serve clients beside the recovered one. It also accepts a log that has
@@ -145,18 +146,8 @@ impl StoppedLog {
     /// # Errors
     ///
     /// The file `identity` cannot be read or written.
-    pub fn give_up_peers(&mut self) -> Result<(), Error> {
-        self.give_up_peers_and(&[])
-    }
-
-    /// Like [`give_up_peers`](Self::give_up_peers), but also excludes `others`. The data directory
-    /// has no record of peers that last connected before the node had a storage ID.
-    ///
-    /// # Errors
-    ///
-    /// The file `identity` cannot be read or written.
-    pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
-        lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())?;
+    pub fn exclude_peers(&mut self, others: &[NodeId]) -> Result<(), Error> {
+        lifecycle::exclude_peers(&mut self.files, self.owner.node, others, seed())?;
         lifecycle::accept_log_end(&mut self.files, self.owner.node, self.newest, seed())
     }
 

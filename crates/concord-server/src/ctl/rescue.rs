@@ -81,7 +81,7 @@ pub(super) fn run(
     let mut abandoned = lost_voters;
     abandoned.extend(lost.iter().copied().map(NodeId));
     abandoned.retain(|&id| id != node);
-    log.give_up_peers_and(&abandoned).map_err(|error| dir_error(&error))?;
+    log.exclude_peers(&abandoned).map_err(|error| dir_error(&error))?;
 
     say!(
         "node {} is the only member now: start it with its options, and add others with {} serve --join",

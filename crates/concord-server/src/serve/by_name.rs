@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use redis_machine::{Endpoint, Server};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
-use transport::{NodeId, Warning};
+use transport::NodeId;
 
 use super::tls::Certificates;
 use super::topology::{Local, Topology};
@@ -68,7 +68,8 @@ impl Serve {
             &self.data,
             certificates.tls().cloned(),
             peer,
-        )?;
+        )?
+        .on_warning(|warning| log!("warning: {}", advice::with_steps(&warning)));
         if let Some(id) = self.cluster_id {
             bootstrap = bootstrap.cluster_id(id);
         }
@@ -76,14 +77,11 @@ impl Serve {
             note!("the data directory is empty: {address} looks for its cluster");
         }
 
-        let mut proceed = |_: Option<&Waiting>, warning: Option<Warning>| {
-            if let Some(warning) = warning {
-                log!("warning: {}", advice::with_steps(&warning));
-            }
+        let mut proceed = |_: Option<&Waiting>| {
             certificates.poll_and_log(Some((&own, local.resolved.peer_address.ip())));
             !stop.load(Ordering::Relaxed)
         };
-        let Some(assignment) = bootstrap.wait_with_warnings(links, &mut proceed)? else {
+        let Some(assignment) = bootstrap.wait(links, &mut proceed)? else {
             return Ok(None);
         };
 

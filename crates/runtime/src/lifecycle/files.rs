@@ -92,12 +92,12 @@ pub fn fork(files: &mut dyn Files, node: NodeId, id: NonZeroU64, seed: u64) -> R
 }
 
 /// Excludes all known peers and `others`: see
-/// [`StoppedLog::give_up_peers`](crate::StoppedLog::give_up_peers).
+/// [`StoppedLog::exclude_peers`](crate::StoppedLog::exclude_peers).
 ///
 /// # Errors
 ///
 /// A file cannot be read or written.
-pub fn give_up_peers(
+pub fn exclude_peers(
     files: &mut dyn Files,
     node: NodeId,
     others: &[NodeId],

@@ -4,7 +4,7 @@
 //! committed entry must keep every acknowledged write.
 
 use raft_core::Members;
-use runtime::lifecycle::give_up_peers;
+use runtime::lifecycle::exclude_peers;
 use transport::NodeId;
 
 use super::{OperatorContext, UNTIL_STARTED};
@@ -27,7 +27,7 @@ impl OperatorContext<'_, '_> {
         let volume = &mut self.env.machine_mut(survivor).volume;
         let Some(node) = volume.owner else { return };
         let Some(loss) = program.force_recovery(node, &mut volume.log) else { return };
-        give_up_peers(volume, node, &loss.lost_voters, 0).expect("the files are in memory");
+        exclude_peers(volume, node, &loss.lost_voters, 0).expect("the files are in memory");
 
         let members = Members::majority([node]).ok();
         volume.members.clone_from(&members);
