@@ -32,11 +32,10 @@ pub enum Error {
         reason: String,
     },
     /// Another process has locked the data directory.
-    #[error("another process uses the folder {folder}")]
+    #[error("another process uses the data directory {directory}")]
     Locked {
         /// The data directory.
-        #[doc(alias = "directory")]
-        folder: String,
+        directory: String,
     },
     /// The log belongs to another node or cluster.
     #[error("{file} belongs to node {node} of cluster `{cluster}`")]
@@ -137,12 +136,11 @@ pub enum Error {
     /// acknowledged, so its peers reject it and it exits: see
     /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If a restart could serve a
     /// second cluster, the file `verdict` in its data directory prevents one.
-    #[doc(alias = "OtherDirectory")]
     #[error(
-        "node {} is known to node {} with another folder: its disk was lost or replaced",
+        "node {} is known to node {} with another data directory: its disk was lost or replaced",
         .node.0, .peer.0
     )]
-    OtherFolder {
+    OtherDirectory {
         /// The rejected node.
         node: NodeId,
         /// The peer.
@@ -150,12 +148,11 @@ pub enum Error {
     },
     /// The node's data directory lacks records that a peer knows to have been durable. The node is
     /// rejected and exits, and the file `verdict` in its data directory prevents a restart.
-    #[doc(alias = "OldDirectory")]
     #[error(
-        "node {} is known to node {} with later records: its folder is an old copy, or its disk has lost what it had synced",
+        "node {} is known to node {} with later records: its data directory is an old copy, or its disk has lost what it had synced",
         .node.0, .peer.0
     )]
-    OldFolder {
+    OldDirectory {
         /// The rejected node.
         node: NodeId,
         /// The peer.
@@ -180,7 +177,7 @@ pub enum Error {
     },
     /// The peer went through forced recovery after quorum loss, which excluded this node. The node
     /// is rejected and exits, and the file `verdict` in its data directory prevents a restart.
-    #[error("node {} was given up when the folder of node {} was repaired", .node.0, .peer.0)]
+    #[error("node {} was given up when the data directory of node {} was repaired", .node.0, .peer.0)]
     GivenUp {
         /// The rejected node.
         node: NodeId,
@@ -202,7 +199,7 @@ pub enum Error {
     /// The node's data directory is older than that of a peer with a quorum, or the node is a
     /// single-node cluster whose member list was edited to include a node of another cluster.
     #[error(
-        "node {} has the folder of another cluster, or an old one, and node {} works with a majority",
+        "node {} has the data directory of another cluster, or an old one, and node {} works with a majority",
         .node.0, .peer.0
     )]
     OtherHistory {
@@ -247,11 +244,10 @@ pub enum Error {
     },
     /// The log needs a cluster version that this build does not support: see
     /// [`ClusterVersions`](transport::environment::ClusterVersions). Start a newer build.
-    #[doc(alias = "ClusterVersion")]
     #[error(
-        "the log needs rules {needed}, and this program knows rules up to {known}: use a newer one"
+        "the log needs cluster version {needed}, and this program supports versions up to {known}: use a newer one"
     )]
-    Rules {
+    ClusterVersion {
         /// The version that the log needs.
         needed: u32,
         /// The newest version that the process supports.
@@ -271,7 +267,7 @@ impl Error {
     #[must_use]
     pub const fn verdict_condition(&self) -> Option<&'static str> {
         match self {
-            Self::OldFolder { .. } => Some("after you have put this node's current files back"),
+            Self::OldDirectory { .. } => Some("after you have put this node's current files back"),
             Self::GivenUp { .. } => Some(
                 "to undo the forced recovery, after you have permanently stopped the recovered node and all that joined it",
             ),

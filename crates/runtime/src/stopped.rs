@@ -210,7 +210,7 @@ fn acquire(file: io::Result<File>, directory: &Path) -> Result<File, Error> {
     let file = file.map_err(Error::io(format!("lock {directory}")))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(Error::Locked { folder: directory }),
+        Err(TryLockError::WouldBlock) => Err(Error::Locked { directory }),
         Err(TryLockError::Error(error)) => Err(Error::io(format!("lock {directory}"))(error)),
     }
 }

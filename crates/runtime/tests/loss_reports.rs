@@ -134,7 +134,7 @@ fn early_replacement_waits_until_rejected() {
 
     network.hosts.remove(KNOWN);
     network.run(4);
-    assert_eq!(network.exits, [Error::OtherFolder { node: NodeId(2), peer: NodeId(1) }]);
+    assert_eq!(network.exits, [Error::OtherDirectory { node: NodeId(2), peer: NodeId(1) }]);
 }
 
 #[test]

@@ -179,7 +179,7 @@ impl Failure {
     pub(crate) fn of_runtime(error: runtime::Error, index: Option<u64>) -> Self {
         match error {
             runtime::Error::Removed { .. } => Self::Removed,
-            runtime::Error::Rules { needed, known } => {
+            runtime::Error::ClusterVersion { needed, known } => {
                 Self::Version { in_force: needed, supported: known }
             }
             runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },

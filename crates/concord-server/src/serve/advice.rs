@@ -161,7 +161,7 @@ impl Serve {
         contacts: &Contacts,
     ) -> BadInput {
         let (peer, template) = match error {
-            Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (*peer, LOST),
+            Error::OtherDirectory { peer, .. } | Error::OldDirectory { peer, .. } => (*peer, LOST),
             Error::PeerRolledBack { peer, .. } => (*peer, ROLLED_BACK),
             Error::GivenUp { peer, .. } => (*peer, ABANDONED),
             Error::Stranger { peer, .. } => (*peer, NOT_A_MEMBER),
@@ -187,7 +187,7 @@ impl Serve {
         };
         let server = contacts.server(own, peer);
 
-        let is_old_copy = matches!(error, Error::OldFolder { .. } | Error::OtherHistory { .. });
+        let is_old_copy = matches!(error, Error::OldDirectory { .. } | Error::OtherHistory { .. });
         let mut advice = if is_old_copy && !server.as_ref().is_some_and(|it| self.has_leader(it)) {
             NO_LEADER.to_owned()
         } else if self.initial_members.is_empty() || template == SURVIVOR {

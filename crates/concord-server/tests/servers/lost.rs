@@ -36,7 +36,7 @@ fn wiped_node_is_rejected_and_can_be_replaced() {
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
     let rejected = run_server(&dir, &options);
     assert_eq!(rejected.code, 2, "{rejected:?}");
-    let reason = "with another folder: its disk was lost or replaced";
+    let reason = "with another data directory: its disk was lost or replaced";
     assert!(rejected.err.contains(reason), "{rejected:?}");
 
     let commands = commands(&rejected.err);

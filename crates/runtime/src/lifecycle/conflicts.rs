@@ -26,13 +26,13 @@
 //! | a new node with a learner's ID, and a member that is not in its list and has never seen it | neither; the link is rejected |
 //! | two new nodes with different lists | neither; the link is rejected |
 //! | a new node, and a member with a different origin | neither, unless the member expects a different storage ID; the link is rejected. A node without a backup may follow a restored quorum |
-//! | a node that created a single-node cluster, is still alone and has no configured cluster ID is dialled by a peer with a quorum, which knows it as a member with a different storage ID | the single node, despite its quorum, because it has lost its disk: `OtherFolder` |
+//! | a node that created a single-node cluster, is still alone and has no configured cluster ID is dialled by a peer with a quorum, which knows it as a member with a different storage ID | the single node, despite its quorum, because it has lost its disk: `OtherDirectory` |
 //! | members of different clusters (`cluster_id`) | neither; the link is rejected. Only the operator can distinguish a stale address from an old data directory |
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
 //! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
-//! | one node has an unexpected storage ID | that node, if it is silent or has no log, or if only the other has a quorum: `OtherFolder`. The other node, if it alone has no quorum: `OtherHistory`. Otherwise neither |
-//! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldFolder` |
+//! | one node has an unexpected storage ID | that node, if it is silent or has no log, or if only the other has a quorum: `OtherDirectory`. The other node, if it alone has no quorum: `OtherHistory`. Otherwise neither |
+//! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldDirectory` |
 //! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
 //! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
 //! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, and each is alone or has no quorum, both exit. If both have a quorum with further members, neither exits; the link is rejected |

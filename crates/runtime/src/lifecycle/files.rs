@@ -201,9 +201,9 @@ impl Verdict {
         match self {
             Self::RolledBack { peer, lost } => Error::PeerRolledBack { node, peer, lost },
             Self::SecondCluster { peer } | Self::LostDisk { peer } => {
-                Error::OtherFolder { node, peer }
+                Error::OtherDirectory { node, peer }
             }
-            Self::OldCopy { peer } => Error::OldFolder { node, peer },
+            Self::OldCopy { peer } => Error::OldDirectory { node, peer },
             Self::Excluded { peer } => Error::GivenUp { node, peer },
             Self::OtherSurvivor { peer } => Error::OtherSurvivor { node, peer },
         }

@@ -357,17 +357,17 @@ impl Environment {
         let situation = match error {
             Error::Io { .. } | Error::Removed { .. } | Error::WouldFound { .. } => None,
             Error::PeerRolledBack { .. } => Some(coverage::WITNESS_EXIT),
-            Error::OtherFolder { .. } if volume.is_second_cluster => {
+            Error::OtherDirectory { .. } if volume.is_second_cluster => {
                 Some(coverage::SECOND_CLUSTER_EXIT)
             }
-            Error::OldFolder { .. } if volume.is_split() => Some(coverage::DIVERGED_EXIT),
+            Error::OldDirectory { .. } if volume.is_split() => Some(coverage::DIVERGED_EXIT),
             _ if volume.has_foreign_contact && volume.is_intact() => Some(coverage::FOREIGN_EXIT),
             _ => Some(coverage::CONFLICT_EXIT),
         };
         let has_only_copy =
             matches!(situation, Some(coverage::WITNESS_EXIT | coverage::SECOND_CLUSTER_EXIT));
         // Without a cluster ID, the rejection may come from another cluster.
-        let is_rejected = matches!(error, Error::OldFolder { .. } | Error::GivenUp { .. })
+        let is_rejected = matches!(error, Error::OldDirectory { .. } | Error::GivenUp { .. })
             && watch.has_cluster_id
             || matches!(error, Error::OtherSurvivor { .. });
         let is_stored =
@@ -379,7 +379,7 @@ impl Environment {
 
         let machine = self.machine_mut(host);
         // A rejection for a lost disk must survive the restart.
-        if matches!(error, Error::OtherFolder { .. }) && !machine.volume.is_full {
+        if matches!(error, Error::OtherDirectory { .. }) && !machine.volume.is_full {
             machine.volume.has_seen_cluster |= watch.has_seen_cluster;
         }
         // An initial member that cannot start without its first entry has to be replaced.
@@ -417,12 +417,12 @@ impl Environment {
 
         match error {
             Error::Io { .. } => machine.volume.is_full,
-            Error::OtherFolder { .. } | Error::OtherHistory { .. } | Error::Stranger { .. }
+            Error::OtherDirectory { .. } | Error::OtherHistory { .. } | Error::Stranger { .. }
                 if is_contacted && is_new =>
             {
                 true
             }
-            Error::OtherFolder { .. }
+            Error::OtherDirectory { .. }
                 if is_contacted && (is_single_without_id || is_new_by_name) =>
             {
                 true
@@ -446,8 +446,8 @@ impl Environment {
             Error::OtherHistory { peer, .. } if self.has_lost_empty_disk(cluster, *peer) => true,
             // An initial member may be restarted before it has stored its first entry.
             Error::WouldFound { .. } if machine.volume.members.is_none() => true,
-            Error::OtherFolder { .. }
-            | Error::OldFolder { .. }
+            Error::OtherDirectory { .. }
+            | Error::OldDirectory { .. }
             | Error::OtherHistory { .. }
             | Error::Stranger { .. }
             | Error::WouldFound { .. } => is_removed || !machine.volume.is_intact(),

@@ -225,7 +225,7 @@ fn foreign_call_stops_a_named_node_only_between_its_id_and_its_log() {
     let mut env = reused_address();
     env.clusters[1].options.by_name = true;
     env.machine_mut(FOREIGN).volume.has_foreign_contact = true;
-    let error = Error::OtherFolder { node: NodeId(1), peer: NodeId(2) };
+    let error = Error::OtherDirectory { node: NodeId(1), peer: NodeId(2) };
     assert!(!env.has_cause(FOREIGN, &ProcessWatcher::default(), &error));
 
     env.machine_mut(FOREIGN).volume.owner = Some(NodeId(1));
