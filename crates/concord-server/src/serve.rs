@@ -252,7 +252,8 @@ impl Serve {
 
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
-        let logger = notices::log(notices, Arc::clone(&journal), self.until_eof)?;
+        let logger =
+            notices::log(notices, Arc::clone(&journal), self.data.clone(), self.until_eof)?;
 
         let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
             .step_limit(self.step_limit)

@@ -36,11 +36,11 @@ pub use controller::Controller;
 pub(crate) use controller::Mailbox;
 
 pub(crate) mod machine;
-#[doc(hidden)]
-pub use machine::OTHER_ORIGIN;
-pub use machine::Waiting;
 
 pub(crate) mod text;
+
+mod waiting;
+pub use waiting::{Obstacle, Rejection, Waiting};
 
 use std::fs::File;
 use std::net::TcpListener;

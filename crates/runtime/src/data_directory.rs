@@ -82,6 +82,7 @@ impl DataDirectory {
 
     /// Attributes an I/O error to the loss of the directory, if that has happened.
     pub(crate) fn explain(&self, error: Error) -> Error {
-        if matches!(error, Error::Io { .. }) && self.is_lost() { Error::Deleted } else { error }
+        let is_file_error = matches!(error, Error::Io { .. } | Error::InUse { .. });
+        if is_file_error && self.is_lost() { Error::Deleted } else { error }
     }
 }

@@ -1,9 +1,13 @@
 //! Errors that prevent a node from starting, or make it exit.
 
-use std::io;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::{fmt, io};
 
 use transport::environment::GateError;
 use transport::{NodeId, Token};
+
+use crate::in_use::{self, InUse};
 
 /// Why a node did not start, or why it exited by itself.
 ///
@@ -109,10 +113,10 @@ pub enum Error {
         reason: String,
     },
     /// The process cannot recover from the records.
-    #[error("the process cannot be recovered: {reason}")]
+    #[error("the process cannot be recovered: {source}")]
     Recover {
-        /// The error that the process returned.
-        reason: String,
+        /// The error that the process returned, for `downcast_ref`.
+        source: ErrorSource,
     },
     /// A system call failed. After a failed write or fsync of the log the node exits: it cannot
     /// know which records reached the disk, and a second fsync could report success for lost ones.
@@ -120,7 +124,20 @@ pub enum Error {
     Io {
         /// The operation that failed.
         action: String,
-        /// The operating system error.
+        /// The kind of the operating system error.
+        kind: io::ErrorKind,
+        /// Its message.
+        reason: String,
+    },
+    /// Another program, such as a virus scanner or a backup tool, has kept a file of the log open
+    /// for longer than the node waits. The failed operation has changed nothing.
+    #[error("{action}: {}", in_use::describe(files, reason))]
+    InUse {
+        /// The operation that failed.
+        action: String,
+        /// The name of the file. A rename lists both of its files if either may be the one in use.
+        files: Vec<String>,
+        /// The message of the operating system error.
         reason: String,
     },
     /// The process violated the contract for record tokens.
@@ -262,6 +279,22 @@ pub enum Error {
 }
 
 impl Error {
+    /// Returns a function for `map_err`, which converts the I/O error of `action`.
+    ///
+    /// ```
+    /// use runtime::Error;
+    /// use std::io::ErrorKind;
+    /// let error = Error::io("listen for peers")(ErrorKind::AddrInUse.into());
+    /// assert!(matches!(error, Error::Io { kind: ErrorKind::AddrInUse, .. }));
+    /// ```
+    pub fn io(action: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        let action = action.into();
+        move |error| match error.downcast() {
+            Ok(InUse { files, cause }) => Self::InUse { action, files, reason: cause },
+            Err(error) => Self::Io { action, kind: error.kind(), reason: error.to_string() },
+        }
+    }
+
     /// For the exit of an outdated node: when the operator may delete its file `verdict`.
     #[doc(hidden)]
     #[must_use]
@@ -283,9 +316,48 @@ impl Error {
         let reason = text.or_else(|| panic.downcast_ref::<String>().cloned());
         Self::Panicked { reason: reason.unwrap_or_default() }
     }
+}
 
-    pub(crate) fn io(action: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
-        let action = action.into();
-        move |error| Self::Io { action, reason: error.to_string() }
+/// An error of any type, which can be cloned and compared. Two are equal if their messages are.
+///
+/// ```
+/// use runtime::{Error, ErrorSource};
+/// use std::num::ParseIntError;
+/// let source = ErrorSource::new("ten".parse::<u64>().unwrap_err());
+/// let error = Error::Recover { source };
+///
+/// let Error::Recover { source } = &error else { unreachable!() };
+/// assert!(source.downcast_ref::<ParseIntError>().is_some());
+/// assert!(std::error::Error::source(&error).is_some_and(|it| it.is::<ParseIntError>()));
+/// ```
+#[derive(Clone, Debug)]
+pub struct ErrorSource(Arc<dyn std::error::Error + Send + Sync>);
+
+impl ErrorSource {
+    /// Wraps an error or a message.
+    pub fn new(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self(error.into().into())
     }
 }
+
+impl Deref for ErrorSource {
+    type Target = dyn std::error::Error + Send + Sync;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl fmt::Display for ErrorSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl PartialEq for ErrorSource {
+    fn eq(&self, other: &Self) -> bool {
+        self.to_string() == other.to_string()
+    }
+}
+
+impl Eq for ErrorSource {}

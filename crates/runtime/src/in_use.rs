@@ -15,13 +15,9 @@ use std::time::{Duration, Instant};
 
 use transport::Warning;
 
-use crate::Error;
-
 /// How long a blocking call waits for a file before it fails.
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(30);
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-
-const IS_IN_USE: &str = "is in use by another program";
 
 /// Error codes of Windows.
 const ACCESS_DENIED: i32 = 5;
@@ -39,9 +35,10 @@ pub(crate) enum Access {
 
 /// The failure of an operation because its file is in use.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("{file} {IS_IN_USE}: {cause}")]
+#[error("{}", describe(files, cause))]
 pub(crate) struct InUse {
-    pub(crate) file: String,
+    /// The file, or the two files of a rename.
+    pub(crate) files: Vec<String>,
     pub(crate) cause: String,
 }
 
@@ -96,14 +93,6 @@ impl InUse {
         error.get_ref()?.downcast_ref()
     }
 
-    /// The action that has failed, if `error` reports a file in use.
-    pub(crate) fn failed_action(error: &Error) -> Option<&str> {
-        match error {
-            Error::Io { action, reason } if reason.contains(IS_IN_USE) => Some(action),
-            _ => None,
-        }
-    }
-
     /// The warning of a node that waits for the file.
     pub(crate) fn warning(&self) -> Warning {
         let text = format!(
@@ -117,6 +106,11 @@ impl From<InUse> for io::Error {
     fn from(in_use: InUse) -> Self {
         Self::new(ErrorKind::ResourceBusy, in_use)
     }
+}
+
+/// The message that one of `files` is in use.
+pub(crate) fn describe(files: &[String], cause: &str) -> String {
+    format!("`{}` is in use by another program: {cause}", files.join("` or `"))
 }
 
 /// Runs a rename or a removal, and repeats it for up to 30 seconds while a file is in use.

@@ -29,7 +29,7 @@ pub mod docs;
 mod entry_file;
 
 mod error;
-pub use error::Error;
+pub use error::{Error, ErrorSource};
 
 mod event_loop;
 
@@ -46,6 +46,9 @@ pub mod health;
 pub mod in_use;
 
 #[doc(hidden)]
+pub mod internal;
+
+#[doc(hidden)]
 pub mod lifecycle;
 #[doc(inline)]
 pub use lifecycle::Origin;
@@ -59,9 +62,6 @@ mod loopback;
 
 mod notice;
 pub use notice::Notice;
-
-#[doc(hidden)]
-pub mod phrases;
 
 mod runtime;
 pub use runtime::{Refused, Runtime, Unavailable};

@@ -52,7 +52,7 @@ pub(crate) use cluster_id::differ;
 pub(crate) use dialling::LinkView;
 pub use dialling::Route;
 pub use discovery::Names;
-pub use files::{File, Files, MemoryFiles, cluster_id_in, exclude_peers, fork};
+pub use files::{File, Files, MemoryFiles, Verdict, cluster_id_in, exclude_peers, fork};
 pub use hello::is_guess;
 pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
 pub(crate) use log_end::accept_log_end;
@@ -68,12 +68,10 @@ use transport::{NodeId, Time, Token, Warning};
 
 use crate::Error;
 use crate::bootstrap::Assignment;
-use crate::phrases::{ID_UNSTATED, id_unstated};
 use clocks::Clocks;
 use connections::{Connection, Selection};
 use dialling::Links;
 use discovery::Discovery;
-use files::Verdict;
 use identity::Identity;
 
 /// How long a node waits for the peers that its forced recovery has excluded.
@@ -577,12 +575,17 @@ impl Lifecycle {
 
     /// Warns once a minute while the cluster has an ID, and the configuration lacks it.
     fn warn_if_id_unconfigured(&mut self) {
+        const ID_UNSTATED: &str = "cluster-id-unstated";
         if self.settings.cluster_id.is_some() || !self.is_warning_due(ID_UNSTATED) {
             return;
         }
 
         if let Some(id) = self.cluster_id() {
-            self.warn(id_unstated(id));
+            let text = format!(
+                "the initial members would found a second cluster if they lost their disks. \
+                 State the cluster ID {id:016x}"
+            );
+            self.warn(Warning::new(ID_UNSTATED, text));
         }
     }
 

@@ -28,7 +28,7 @@ pub enum Notice {
     /// | `messages-dropped` | the send queue of a connected link is full: see [`Config::link_bytes_max`](crate::Config::link_bytes_max) |
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
-    /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
+    /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). [`Runtime::cluster_id`](crate::Runtime::cluster_id) returns the ID |
     /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start keeps only one log |
     /// | `segment-missing` | a segment of the log was deleted or truncated. The node cannot restart until it is back, or a checkpoint has replaced it |
     /// | `file-in-use` | another program has a file of the data directory open, and the node waits for it |

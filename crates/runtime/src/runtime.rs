@@ -25,7 +25,7 @@ use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
-use crate::{Config, DataDirectory, Error, Handler, Notice};
+use crate::{Config, DataDirectory, Error, ErrorSource, Handler, Notice};
 
 /// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
 /// of Rust's default are too few for the deepest Lua script in a debug build.
@@ -562,7 +562,7 @@ where
     let stream = verified.stream();
     let replay = || {
         let recovered = stream.read(|records| P::recover_from(protocol, records))?;
-        recovered.map_err(|error| Error::Recover { reason: error.to_string() })
+        recovered.map_err(|error| Error::Recover { source: ErrorSource::new(error) })
     };
 
     let loss = find_log_loss(directory, config.node, verified.newest())?;

@@ -29,6 +29,11 @@ use std::time::SystemTime;
 use crate::Error;
 use session::{Client, Server};
 
+/// The payload of an I/O error, if the issuer or the names of the peer's certificate were rejected.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct UntrustedCertificate(String);
+
 /// The certificate of a node, its key, and the authority (CA) whose certificates it accepts.
 ///
 /// Any certificate from the authority admits its holder as a node, so the authority should sign

@@ -260,10 +260,7 @@ impl Config {
 
         let local = self.listen.as_ref().unwrap_or(&self.address);
         let listener = self.listener.take().map_or_else(|| TcpListener::bind(local), Ok);
-        let listener = listener.map_err(|error| {
-            let (action, reason) = (format!("listen on {local}"), error.to_string());
-            Failure::Runtime(runtime::Error::Io { action, reason })
-        })?;
+        let listener = listener.map_err(runtime::Error::io(format!("listen on {local}")))?;
         let bootstrap = self.names.clone().map(|names| self.bootstrap(names, build));
         Ok((listener, bootstrap.transpose()?))
     }

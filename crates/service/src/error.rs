@@ -2,10 +2,6 @@
 
 use std::fmt;
 
-/// The runtime reports a recovery error as text. These prefixes identify its source.
-const DATABASE_PREFIX: &str = "database: ";
-const RESTORE_PREFIX: &str = "cannot restore: ";
-
 /// Why a request has no result.
 ///
 /// ```
@@ -122,11 +118,11 @@ pub enum Failure {
     },
     /// A method of the [`DiskService`](crate::DiskService) has returned an error, or its database
     /// does not belong to the log. The text names the operation and the cause.
-    #[error("{DATABASE_PREFIX}{0}")]
+    #[error("database: {0}")]
     Database(String),
     /// The backup of [`Config::restore`](crate::Config::restore) is unreadable or damaged, or
     /// belongs to another service. The node can start with a different backup.
-    #[error("{RESTORE_PREFIX}{0}")]
+    #[error("cannot restore: {0}")]
     Restore(String),
     /// The service has panicked.
     #[error("panic{}: {message}", .index.map_or(String::new(), |it| format!(" at log entry {it}")))]
@@ -183,12 +179,11 @@ impl Failure {
                 Self::Version { in_force: needed, supported: known }
             }
             runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },
-            runtime::Error::Recover { reason } if reason.starts_with(DATABASE_PREFIX) => {
-                Self::Database(reason[DATABASE_PREFIX.len()..].to_owned())
-            }
-            runtime::Error::Recover { reason } if reason.starts_with(RESTORE_PREFIX) => {
-                Self::Restore(reason[RESTORE_PREFIX.len()..].to_owned())
-            }
+            runtime::Error::Recover { ref source } => match source.downcast_ref() {
+                Some(Unrecoverable::State(Halt::Database(cause))) => Self::Database(cause.clone()),
+                Some(Unrecoverable::Restore(cause)) => Self::Restore(cause.clone()),
+                _ => Self::Runtime(error),
+            },
             other => Self::Runtime(other),
         }
     }
@@ -217,6 +212,10 @@ impl Halt {
     }
 }
 
+/// The end of the message for a database that lacks entries which the log has compacted. The
+/// simulator reports a failed start as text, so the simulated operator recognises it by this.
+pub(crate) const STATE_BEHIND_LOG: &str = "it was lost, rolled back or replaced";
+
 /// Why a node cannot recover from its data directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unrecoverable {
@@ -224,15 +223,17 @@ pub(crate) enum Unrecoverable {
     Log(raft_core::RecoverError),
     #[error("{}", Failure::from(.0.clone()))]
     State(Halt),
-    #[error("{RESTORE_PREFIX}{0}")]
+    #[error("{}", Failure::Restore(.0.clone()))]
     Restore(String),
 }
 
 impl From<raft_core::RecoverError> for Unrecoverable {
     fn from(error: raft_core::RecoverError) -> Self {
         match error {
-            raft_core::RecoverError::StateBehindLog { .. } => {
-                Self::State(Halt::Database(error.to_string()))
+            raft_core::RecoverError::StateBehindLog { state, compacted } => {
+                Self::State(Halt::Database(format!(
+                    "the log is compacted up to {compacted}, but the application's state is at {state}: {STATE_BEHIND_LOG}"
+                )))
             }
             error => Self::Log(error),
         }
@@ -246,5 +247,23 @@ impl From<Halt> for Failure {
             Halt::Undecodable { index, cause } => Self::Undecodable { index, cause },
             Halt::Database(text) => Self::Database(text),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use runtime::ErrorSource;
+
+    use super::*;
+
+    #[test]
+    fn recovery_error_is_classified_by_type_not_by_text() {
+        let failure = |source| Failure::of_runtime(runtime::Error::Recover { source }, None);
+
+        let database = Unrecoverable::State(Halt::Database("bad sector".into()));
+        assert_eq!(failure(ErrorSource::new(database)), Failure::Database("bad sector".into()));
+        let restore = Unrecoverable::Restore("truncated".into());
+        assert_eq!(failure(ErrorSource::new(restore)), Failure::Restore("truncated".into()));
+        assert!(matches!(failure(ErrorSource::new("database: bad sector")), Failure::Runtime(_)));
     }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use redis_machine::{Endpoint, Member, Naming, Node, Server};
+use runtime::lifecycle::Verdict;
 use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 
@@ -100,6 +101,9 @@ const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for 
 
 /// A preface for advice about a cluster that this node knows only by address.
 const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
+
+/// The kind of the runtime's warning that `--cluster-id` is missing.
+pub(super) const ID_UNSTATED: &str = "cluster-id-unstated";
 
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -197,14 +201,18 @@ impl Serve {
         } else {
             REJOIN.to_owned()
         };
-        if self.has_verdict("second-cluster") {
-            advice = format!("{SECOND_CLUSTER}{advice}{VERDICT}{WRONG_CALLER}");
-        } else if self.has_verdict("lost-disk") {
-            advice.push_str(LOST_VERDICT);
-        } else if self.has_verdict("rolled-back") {
-            advice.push_str(VERDICT);
-        } else if let Some(condition) = error.verdict_condition().filter(|_| self.has_verdict("")) {
-            advice = format!("{advice}{OUTDATED_VERDICT} {condition}.");
+        match Verdict::stored_in(&self.data) {
+            Some(Verdict::SecondCluster { .. }) => {
+                advice = format!("{SECOND_CLUSTER}{advice}{VERDICT}{WRONG_CALLER}");
+            }
+            Some(Verdict::LostDisk { .. }) => advice.push_str(LOST_VERDICT),
+            Some(Verdict::RolledBack { .. }) => advice.push_str(VERDICT),
+            Some(_) => {
+                if let Some(condition) = error.verdict_condition() {
+                    advice = format!("{advice}{OUTDATED_VERDICT} {condition}.");
+                }
+            }
+            None => {}
         }
         self.with_advice(error, &advice)
     }
@@ -239,14 +247,10 @@ impl Serve {
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, ABANDONED].contains(&advice);
         // A node that has founded a second cluster has stored that cluster's ID.
-        let is_second = advice == LOST && self.has_verdict("second-cluster");
+        let is_second = advice == LOST
+            && matches!(Verdict::stored_in(&self.data), Some(Verdict::SecondCluster { .. }));
         let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(self.cluster_id);
         stored.filter(|_| !is_leaving && !is_second)
-    }
-
-    /// Whether the runtime has recorded this exit cause.
-    fn has_verdict(&self, cause: &str) -> bool {
-        std::fs::read_to_string(self.data.join("verdict")).is_ok_and(|it| it.starts_with(cause))
     }
 
     fn client(&self, server: &str) -> Option<Client> {
@@ -327,19 +331,19 @@ impl Serve {
 }
 
 /// The text of a warning, followed by the operator's steps if it has any.
-pub(super) fn with_steps(warning: &Warning) -> String {
+pub(super) fn with_steps(warning: &Warning, data: &Path) -> String {
     match warning.kind {
         "waiting-for-quorum" => format!("{warning}. {}", program::fill(NO_MAJORITY)),
         "waiting-for-caller" => {
             format!("{warning}. The options are --cluster-id, --initial-members and --cluster")
         }
-        runtime::phrases::ID_UNSTATED => {
-            let id = runtime::phrases::unstated_id(warning);
-            format!(
+        ID_UNSTATED => match StoppedLog::cluster_id_in(data) {
+            Ok(Some(id)) => format!(
                 "the initial members would found a second cluster if they lost their disks: add \
-                 --cluster-id {id} to the options of every node"
-            )
-        }
+                 --cluster-id {id:016x} to the options of every node"
+            ),
+            _ => format!("{warning}. The option is --cluster-id"),
+        },
         "segment-missing" => format!(
             "{warning}. Save the data with `{0} ctl backup`. If this lasts, make room and run `{0} ctl compact`",
             program::name()

@@ -61,6 +61,7 @@ impl Serve {
             Endpoint::parse(NodeId(0), text).map_or(String::new(), |it| it.peer().to_owned())
         };
         let address = own.to_string();
+        let data = self.data.clone();
         let mut bootstrap = Bootstrap::open(
             &self.cluster,
             address.clone(),
@@ -69,7 +70,7 @@ impl Serve {
             certificates.tls().cloned(),
             peer,
         )?
-        .on_warning(|warning| log!("warning: {}", advice::with_steps(&warning)));
+        .on_warning(move |warning| log!("warning: {}", advice::with_steps(&warning, &data)));
         if let Some(id) = self.cluster_id {
             bootstrap = bootstrap.cluster_id(id);
         }

@@ -6,7 +6,8 @@ mod stored;
 use transport::NodeId;
 use transport::environment::Change;
 
-use super::machine::{Machine, Query, Reply, Report, Stage, State, View, Waiting};
+use super::machine::{Machine, Query, Reply, Report, Stage, State, View};
+use super::{Rejection, Waiting};
 
 const PODS: usize = 4;
 
@@ -103,7 +104,12 @@ impl Simulation {
         self.pods[pod].round = Some((targets, replies));
     }
 
-    fn admit(&mut self, leader: usize, pod: usize, query: &Query) -> Option<Result<Stage, String>> {
+    fn admit(
+        &mut self,
+        leader: usize,
+        pod: usize,
+        query: &Query,
+    ) -> Option<Result<Stage, Rejection>> {
         self.view.leader = self.stage(leader).id();
         self.view.connected = (0..PODS).filter_map(|pod| self.stage(pod).id()).collect();
         self.pods[leader].machine.observe(&self.view);
@@ -418,7 +424,7 @@ fn first_release_format_decodes() {
 
 #[test]
 fn corrupt_or_truncated_line_is_rejected() {
-    let verdict = Some(Err("no room".to_owned()));
+    let verdict = Some(Err(Rejection::Other("no room".to_owned())));
     let report = Report {
         address: name(0),
         state: leader().0,

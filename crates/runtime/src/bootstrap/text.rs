@@ -17,6 +17,7 @@ use std::str::FromStr;
 
 use transport::NodeId;
 
+use super::Rejection;
 use super::machine::{ADDRESSES_MAX, Query, Report, Stage, State};
 
 pub(crate) const QUERY: &str = "QUERY ";
@@ -90,7 +91,9 @@ impl Report {
         let verdict = match &self.verdict {
             None => String::new(),
             Some(Ok(stage)) => format!(" next={}", encode_stage(*stage)),
-            Some(Err(reason)) => format!(" wait={}", reason.replace([' ', '\r', '\n'], "+")),
+            Some(Err(reason)) => {
+                format!(" wait={}", reason.to_string().replace([' ', '\r', '\n'], "+"))
+            }
         };
         let Self { address, has_leader, sees_cluster, is_listening, origin, .. } = self;
         let head = format!("cluster={cluster} address={address} leader={has_leader}");
@@ -103,6 +106,7 @@ impl Report {
     pub(crate) fn decode(line: &[u8]) -> Option<(u32, Self)> {
         let fields = Fields::open("REPORT ", line)?;
         let next = fields.get("next").and_then(decode_stage).map(Ok);
+        let rejection = fields.get("wait").map(|text| Rejection::parse(&text.replace('+', " ")));
         let report = Self {
             address: fields.address()?,
             state: fields.state()?,
@@ -110,8 +114,7 @@ impl Report {
             sees_cluster: fields.get("found")? == "true",
             is_listening: fields.get("listening") == Some("true"),
             origin: fields.number("origin").unwrap_or(0),
-            verdict: next
-                .or_else(|| fields.get("wait").map(|reason| Err(reason.replace('+', " ")))),
+            verdict: next.or(rejection.map(Err)),
         };
         Some((fields.number("cluster")?, report))
     }

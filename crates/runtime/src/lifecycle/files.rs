@@ -19,12 +19,14 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZeroU64;
+use std::path::Path;
 
 use transport::environment::{Choose, Seeded};
 use transport::{NodeId, Token};
 
 use super::storage_ids::StorageIds;
 use crate::Error;
+use crate::links::Directory;
 
 /// A metadata file, stored next to the write-ahead log.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -66,9 +68,10 @@ pub trait Files {
 /// Files in memory, for tests and simulations.
 pub type MemoryFiles = BTreeMap<File, Vec<u8>>;
 
-/// The content of the file `verdict`. The [module](self) explains each variant by its line.
+/// The content of the file `verdict`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Verdict {
+#[expect(missing_docs, reason = "the table in the module's header explains each variant")]
+pub enum Verdict {
     RolledBack { peer: NodeId, lost: Token },
     SecondCluster { peer: NodeId },
     LostDisk { peer: NodeId },
@@ -162,6 +165,12 @@ impl Files for MemoryFiles {
 }
 
 impl Verdict {
+    /// The verdict in a data directory, if it has a readable one.
+    #[must_use]
+    pub fn stored_in(directory: &Path) -> Option<Self> {
+        Self::read(&mut Directory::new(directory)).ok()?
+    }
+
     pub(super) fn read(files: &mut dyn Files) -> Result<Option<Self>, Error> {
         let Some(bytes) = File::Verdict.read(files)? else { return Ok(None) };
         Self::parse(&bytes).map(Some).ok_or_else(|| File::Verdict.damaged())

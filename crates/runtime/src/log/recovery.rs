@@ -39,7 +39,6 @@ use super::format::{
 use super::needed::{Fingerprint, NeededSegments};
 use super::{Closed, Tail, segment_name, segment_sequence, spare};
 use crate::Error;
-use crate::in_use::InUse;
 
 /// The position from which a process replays the log.
 #[derive(Clone, Copy, Default)]
@@ -207,7 +206,8 @@ fn verify_last_run(
 fn unusable_segment(error: &Error) -> Option<&str> {
     match error {
         Error::Damaged { file, .. } => Some(file),
-        _ => InUse::failed_action(error)?.strip_prefix("read "),
+        Error::InUse { files, .. } => files.first().map(String::as_str),
+        _ => None,
     }
 }
 

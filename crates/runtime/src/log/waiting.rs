@@ -32,14 +32,14 @@ impl WaitingDir {
         Self { wait_max: Duration::ZERO, ..self.clone() }
     }
 
-    /// `file` names the file for a report.
+    /// `files` names the files for a report.
     fn run<T>(
         &self,
         access: Access,
-        file: impl Fn() -> String,
+        files: impl Fn() -> Vec<String>,
         operation: impl FnMut() -> io::Result<T>,
     ) -> io::Result<T> {
-        let in_use = |error: &io::Error| InUse { file: file(), cause: error.to_string() };
+        let in_use = |error: &io::Error| InUse { files: files(), cause: error.to_string() };
         let warn = |error: &io::Error| {
             self.notifier.notify(Notice::Warning(in_use(error).warning()));
         };
@@ -56,24 +56,24 @@ impl Dir for WaitingDir {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>> {
-        self.run(Access::Open, || quoted(name), || self.dir.open(name))
+        self.run(Access::Open, || vec![name.to_owned()], || self.dir.open(name))
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        self.run(Access::Open, || quoted(name), || self.dir.read(name))
+        self.run(Access::Open, || vec![name.to_owned()], || self.dir.read(name))
     }
 
     fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.run(Access::Open, || quoted(name), || self.dir.read_at(name, offset, buffer))
+        self.run(Access::Open, || vec![name.to_owned()], || self.dir.read_at(name, offset, buffer))
     }
 
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
         // The error does not say which of two files is in use.
-        let file = || match self.dir.file_id(target) {
-            Some(_) => format!("{} or {}", quoted(target), quoted(source)),
-            None => quoted(source),
+        let files = || match self.dir.file_id(target) {
+            Some(_) => vec![target.to_owned(), source.to_owned()],
+            None => vec![source.to_owned()],
         };
-        self.run(Access::Rename, file, || self.dir.rename(source, target))
+        self.run(Access::Rename, files, || self.dir.rename(source, target))
     }
 
     fn file_id(&self, name: &str) -> Option<FileId> {
@@ -85,7 +85,7 @@ impl Dir for WaitingDir {
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.run(Access::Rename, || quoted(name), || self.dir.remove(name))
+        self.run(Access::Rename, || vec![name.to_owned()], || self.dir.remove(name))
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -95,8 +95,4 @@ impl Dir for WaitingDir {
     fn can_sync(&self) -> bool {
         self.dir.can_sync()
     }
-}
-
-fn quoted(name: &str) -> String {
-    format!("`{name}`")
 }

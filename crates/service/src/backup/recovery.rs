@@ -92,16 +92,12 @@ pub(crate) fn recover(
     // Skip the comparisons in the log, which have all finished.
     machine.comparison.get_mut().recovered_to = Index(u64::MAX);
 
-    let unusable = |error: &dyn fmt::Display| {
-        Failure::Runtime(runtime::Error::Recover { reason: error.to_string() })
-    };
-    let config = raft_core::Config::joining(log.node()).map_err(|error| unusable(&error))?;
+    let config = raft_core::Config::joining(log.node()).map_err(unusable)?;
     let config = match build.kind {
         Kind::Memory { .. } => config,
         Kind::Disk(_) => config.external_snapshots(machine.position()),
     };
-    let raft =
-        Raft::recover(&config.allow_membership_changes(), records).map_err(|it| unusable(&it))?;
+    let raft = Raft::recover(&config.allow_membership_changes(), records).map_err(unusable)?;
 
     let committed = machine.position().index.max(raft.log().base().index);
     let last = replay(&raft, &mut machine)?;
@@ -123,6 +119,10 @@ pub(crate) fn recover(
         other_voters,
         is_truncated: log.loss().is_some(),
     })
+}
+
+fn unusable(error: impl std::error::Error + Send + Sync + 'static) -> Failure {
+    Failure::Runtime(runtime::Error::Recover { source: runtime::ErrorSource::new(error) })
 }
 
 /// Brings the machine to the end of the log, and returns its position.

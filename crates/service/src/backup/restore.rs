@@ -30,7 +30,6 @@ use std::path::PathBuf;
 
 use raft_core::parts::Checkpoint;
 use raft_core::{Batch, Index, Members, Position, Record, Term};
-use runtime::phrases::MOVE_DATABASE;
 use transport::{Context, NodeId, Process, Stored};
 
 use super::format::{self, Reader, invalid};
@@ -159,7 +158,7 @@ impl Preamble {
         }
         if self.is_whole_log && applied > 0 {
             return Err(Unrecoverable::Restore(format!(
-                "{} holds another database, from an abandoned restore: {MOVE_DATABASE}",
+                "{} holds another database, from an abandoned restore: move it away",
                 state.display()
             )));
         }

@@ -1,10 +1,10 @@
 //! Options for replica comparison and for starting a cluster from a backup or an import.
 
 use std::hash::{BuildHasher, RandomState};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use runtime::bootstrap::{Bootstrap, OTHER_ORIGIN, Waiting};
+use runtime::bootstrap::{Bootstrap, Obstacle, Waiting};
 
 use super::Config;
 use crate::Failure;
@@ -56,11 +56,15 @@ impl Config {
         &self.cluster
     }
 
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
     /// Returns a failure if this node's backup is unusable and another initial member is also
     /// empty. There is then no cluster to join, and this node cannot create one.
     pub(crate) fn restore_failure(&self, waiting: Option<&Waiting>) -> Option<Failure> {
         let Some(Waiting::InitialMembers(missing)) = waiting else { return None };
-        let would_found = missing.iter().any(|(_, why)| why == OTHER_ORIGIN);
+        let would_found = missing.iter().any(|(_, why)| *why == Obstacle::OtherOrigin);
         self.backup_error.clone().filter(|_| would_found).map(Failure::Restore)
     }
 

@@ -14,7 +14,6 @@ use std::io::Write;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use raft_core::{Index, Position};
-use runtime::phrases::MOVE_DATABASE;
 
 use super::snapshot::{Frozen, table_entries};
 use super::spool::Encoded;
@@ -104,8 +103,7 @@ impl StateMachine {
                 let mut machine = Self::open(build, location, true).map_err(halted)?;
                 if ![Index(0), position.index].contains(&Index(machine.applied)) {
                     let state = location.state();
-                    let why =
-                        format!("{} holds another database: {MOVE_DATABASE}", state.display());
+                    let why = format!("{} holds another database: move it away", state.display());
                     return Err(BackupError::Invalid(why));
                 }
                 for entry in entries {

@@ -1,18 +1,24 @@
 //! Operator advice for cluster formation: remedies for the runtime's warnings, and detection of an
 //! ignored restore.
 
-use runtime::Origin;
+use std::path::Path;
+
+use runtime::{Origin, StoppedLog};
 use transport::Warning;
 
 pub(super) const RESTORE_IGNORED: &str = "`Config::restore` is ignored, because the cluster exists and did not begin from this backup. To restore it, stop all nodes and empty their data directories";
 
 /// Appends a remedy to a runtime warning, in terms of this crate's configuration options.
-pub(super) fn with_remedy(warning: &Warning) -> String {
+pub(super) fn with_remedy(warning: &Warning, directory: &Path) -> String {
     match warning.kind {
-        super::warnings::ID_UNSTATED => {
-            let id = runtime::phrases::unstated_id(warning);
-            format!("{warning}: add `Config::cluster_id(NonZeroU64::new(0x{id}).unwrap())`")
-        }
+        super::warnings::ID_UNSTATED => match StoppedLog::cluster_id_in(directory) {
+            Ok(Some(id)) => {
+                format!(
+                    "{warning}: add `Config::cluster_id(NonZeroU64::new(0x{id:016x}).unwrap())`"
+                )
+            }
+            _ => format!("{warning}: see `Config::cluster_id`"),
+        },
         "segment-missing" => format!("{warning}. Take a backup now, with `Node::backup`"),
         "waiting-for-caller" => {
             format!("{warning}: see `Config::cluster_id` and `Config::by_name`")

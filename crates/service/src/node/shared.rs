@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Display;
 use std::mem;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, Thread, ThreadId};
@@ -45,6 +46,8 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 #[derive(Default)]
 pub(super) struct Shared {
+    /// The data directory.
+    directory: PathBuf,
     waiters: Mutex<Waiters>,
     pub(super) view: Mutex<View>,
     applied: AtomicU64,
@@ -96,6 +99,10 @@ struct Waiter {
 }
 
 impl Shared {
+    pub(super) fn new(directory: PathBuf) -> Self {
+        Self { directory, ..Self::default() }
+    }
+
     /// Allocates a slot in the table for an operation.
     pub(super) fn admit(
         &self,
@@ -196,10 +203,16 @@ impl Shared {
     pub(super) fn on_notice(&self, notice: &Notice) {
         match notice {
             Notice::Exited(_) => self.stop_now(),
-            Notice::Warning(it) if it.kind.starts_with("waiting") => {
-                self.warn(STARTING, &with_remedy(it))
+            Notice::Warning(warning) => {
+                let kind = match warning.kind {
+                    "waiting"
+                    | "waiting-for-caller"
+                    | "waiting-for-quorum"
+                    | "waiting-for-restore" => STARTING,
+                    kind => kind,
+                };
+                self.warn(kind, &with_remedy(warning, &self.directory));
             }
-            Notice::Warning(warning) => self.warn(warning.kind, &with_remedy(warning)),
             _ => self.warn("link", notice),
         }
     }

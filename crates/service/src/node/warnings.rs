@@ -15,7 +15,7 @@ const EVENT_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The warning kind used while a node waits for its cluster.
 pub(super) const STARTING: &str = "starting";
-pub(super) const ID_UNSTATED: &str = runtime::phrases::ID_UNSTATED;
+pub(super) const ID_UNSTATED: &str = "cluster-id-unstated";
 
 /// At most one warning of each kind, with the most recently raised last.
 #[derive(Default)]

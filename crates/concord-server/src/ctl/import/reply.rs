@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 
-use runtime::phrases::{AUTHORITY_AS_PEER, UNKNOWN_ISSUER};
+use runtime::internal::UntrustedCertificate;
 
 use crate::ctl::client::{Client, Reply, encode};
 use crate::ctl::error_reply::ErrorReply;
@@ -199,15 +199,11 @@ pub(super) fn quote(name: &[u8]) -> String {
 pub(super) fn explain(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::WouldBlock => "no reply in time".into(),
-        ErrorKind::InvalidData if is_untrusted(&error.to_string()) => {
+        ErrorKind::InvalidData
+            if error.get_ref().is_some_and(|it| it.is::<UntrustedCertificate>()) =>
+        {
             format!("{error}. To trust exactly this certificate, give it as --source-tls-ca")
         }
         _ => error.to_string(),
     }
-}
-
-/// Whether a TLS error is about the issuer or the names of a certificate.
-fn is_untrusted(error: &str) -> bool {
-    // The last phrase is from rustls.
-    [UNKNOWN_ISSUER, AUTHORITY_AS_PEER, "not valid for"].iter().any(|phrase| error.contains(phrase))
 }

@@ -14,13 +14,14 @@ use std::collections::VecDeque;
 use transport::NodeId;
 use transport::environment::Change;
 
+use crate::bootstrap::Rejection;
 use crate::bootstrap::machine::{Query, Stage};
 
 /// The maximum number of requests, and of verdicts, that a leader keeps.
 const REQUESTS_MAX: usize = 64;
 
 /// The next stage of a joining node, or the reason why it must wait.
-pub(super) type Verdict = Result<Stage, String>;
+pub(super) type Verdict = Result<Stage, Rejection>;
 
 /// Join requests and their verdicts. A sender is identified by the token of its data directory.
 #[derive(Clone, Debug, Default)]
@@ -80,7 +81,8 @@ impl Admissions {
     /// Ends the first request with the outcome of its membership change.
     pub(super) fn end_change(&mut self, outcome: Result<NodeId, String>) {
         if let Progress::Changing(change) = &self.progress {
-            let verdict = outcome.map(|id| Stage::after(change, id)).transpose();
+            let verdict =
+                outcome.map(|id| Stage::after(change, id)).map_err(Rejection::Other).transpose();
             self.end(verdict);
         }
     }

@@ -185,8 +185,12 @@ fn start_waits_and_warns_of_file_in_use() {
         let start = |dir| VerifiedLog::read(dir, owner())?.open(SEGMENT_BYTES).map(drop);
 
         let mut waiting = WaitingDir::new(Arc::new(dir.clone()));
-        let error = start(waiting.without_wait()).unwrap_err().to_string();
-        assert!(error.contains(&format!("`{name}` is in use")), "{error}");
+        let error = start(waiting.without_wait()).unwrap_err();
+        assert!(
+            matches!(&error, crate::Error::InUse { files, .. } if files.contains(&name)),
+            "{error}"
+        );
+        assert!(error.to_string().contains(&format!("`{name}` is in use")), "{error}");
 
         // The operator reacts to the warning.
         waiting.notifier = Arc::new(Notifier::new(move |notice| {

@@ -148,7 +148,24 @@ pub enum StartFailure {
     NothingToImport,
     /// The data directory contains the remains of a restore from a different backup.
     OtherBackup,
+    /// Like `OtherBackup`, but the remains are a database, which the operator must move away.
+    OtherDatabase,
 }
+
+/// Why an application has terminated a process, or failed to start it.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) reason: String,
+    pub(crate) cause: Option<StartFailure>,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl std::error::Error for Failure {}
 
 /// A request of a client or of the operator.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -21,11 +21,12 @@ pub(crate) use rejected_recovery::ExcludedHistory;
 mod watch;
 pub(crate) use watch::ProcessWatcher;
 
-use runtime::Error;
 use runtime::lifecycle::is_guess;
+use runtime::{Error, ErrorSource};
 use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
 
+use crate::application::Failure;
 use crate::cluster::Options;
 use crate::coverage::{self, Undetectable};
 use crate::environment::Environment;
@@ -468,12 +469,16 @@ impl Environment {
         self.machine_mut(host).idle_ticks = RESTART_TICKS;
 
         let volume = &self.machine(host).volume;
-        let has_cause = match self.program.start_failure(reason) {
+        let cause = self.program.start_failure(reason);
+        let has_cause = match cause {
             Some(StartFailure::NothingToImport) => !volume.is_intact(),
-            Some(StartFailure::OtherBackup) => volume.has_changed_backup,
+            Some(StartFailure::OtherBackup | StartFailure::OtherDatabase) => {
+                volume.has_changed_backup
+            }
             None => false,
         };
-        self.machine_mut(host).exit = Some(Error::Recover { reason: reason.to_owned() });
+        let source = ErrorSource::new(Failure { reason: reason.to_owned(), cause });
+        self.machine_mut(host).exit = Some(Error::Recover { source });
         if self.is_checked(host) && !has_cause {
             self.violate("exit", detail);
         } else {

@@ -23,12 +23,13 @@
 use std::time::Duration;
 
 use runtime::Error;
-use runtime::bootstrap::Waiting;
+use runtime::bootstrap::{Rejection, Waiting};
 use runtime::lifecycle::{File, Files, cluster_id_in};
-use runtime::phrases::{MOVE_DATABASE, SILENT_VOTER};
 use transport::NodeId;
 
 use super::OperatorContext;
+use crate::StartFailure;
+use crate::application::Failure;
 use crate::coverage::Undetectable;
 use crate::environment::{Environment, Machine};
 use crate::volume::Loss;
@@ -121,8 +122,13 @@ impl OperatorContext<'_, '_> {
             && machine.restore != origin
             && self.has_waited(DISPUTED_FOR);
 
-        let has_other_database = has_failed
-            && machine.exit.as_ref().is_some_and(|it| it.to_string().ends_with(MOVE_DATABASE));
+        let cause = match &machine.exit {
+            Some(Error::Recover { source }) => {
+                source.downcast_ref().and_then(|it: &Failure| it.cause)
+            }
+            _ => None,
+        };
+        let has_other_database = has_failed && cause == Some(StartFailure::OtherDatabase);
 
         if volume.log.durable().is_empty() || lacks_backup || has_other_database {
             if has_failed || lacks_backup || machine.restore.is_some() && machine.restore != origin
@@ -212,8 +218,8 @@ impl OperatorContext<'_, '_> {
                 let machine = self.env.machine(host);
                 let votes = machine.node().is_some_and(|it| history.has_voter(it));
                 let waiting = machine.process.as_ref().and_then(|it| it.lifecycle.waiting());
-                let advice = waiting.map(Waiting::to_string).unwrap_or_default();
-                let is_blocked = advice.ends_with(SILENT_VOTER);
+                let is_blocked =
+                    matches!(waiting, Some(Waiting::Leader(Some(Rejection::SilentVoter(_)))));
                 history.fixed_address(node) == Some(&machine.address) && !votes && !is_blocked
             };
             let has_successor =
