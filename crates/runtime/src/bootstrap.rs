@@ -51,12 +51,13 @@ use std::time::{Duration, Instant};
 
 use transport::{NodeId, Time, Warning};
 
+use crate::data_directory::DataDirectory;
 use crate::lifecycle::{self, Lifecycle, Names, Settings};
 use crate::links::Directory;
 use crate::log::{Log, OsDir};
 use crate::notice::Notifier;
 use crate::sockets::Sockets;
-use crate::{Config, DataDirectory, Error, Notice, Tls, host_of, runtime, stopped};
+use crate::{Config, Error, Notice, Tls, host_of, runtime, stopped};
 use machine::ADDRESSES_MAX;
 
 const TICK: Duration = Duration::from_millis(10);

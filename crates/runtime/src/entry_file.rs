@@ -14,7 +14,7 @@ use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::path::PathBuf;
 
-use crate::DataDirectory;
+use crate::data_directory::DataDirectory;
 
 const NAME: &str = "applying";
 

@@ -295,8 +295,17 @@ impl Error {
         }
     }
 
-    /// For the exit of an outdated node: when the operator may delete its file `verdict`.
-    #[doc(hidden)]
+    /// For the exit of an outdated node: when the operator may delete its file `verdict`, as the
+    /// end of a sentence. Other errors have no such condition.
+    ///
+    /// ```
+    /// use runtime::Error;
+    /// use runtime::transport::NodeId;
+    /// let error = Error::OldDirectory { node: NodeId(1), peer: NodeId(2) };
+    /// let condition = "after you have put this node's current files back";
+    /// assert_eq!(error.verdict_condition(), Some(condition));
+    /// assert_eq!(Error::Deleted.verdict_condition(), None);
+    /// ```
     #[must_use]
     pub const fn verdict_condition(&self) -> Option<&'static str> {
         match self {

@@ -20,8 +20,6 @@ pub use config::Config;
 mod core;
 
 mod data_directory;
-#[doc(hidden)]
-pub use data_directory::DataDirectory;
 
 #[cfg(any(doc, doctest))]
 pub mod docs;
@@ -33,24 +31,19 @@ pub use error::{Error, ErrorSource};
 
 mod event_loop;
 
-#[doc(hidden)]
-pub mod files;
+mod files;
 
 mod handler;
 pub use handler::Handler;
 
-#[doc(hidden)]
-pub mod health;
+mod health;
 
-#[doc(hidden)]
-pub mod in_use;
+mod in_use;
 
 #[doc(hidden)]
 pub mod internal;
 
-#[doc(hidden)]
-pub mod lifecycle;
-#[doc(inline)]
+mod lifecycle;
 pub use lifecycle::Origin;
 
 mod links;
@@ -66,8 +59,7 @@ pub use notice::Notice;
 mod runtime;
 pub use runtime::{Refused, Runtime, Unavailable};
 
-#[doc(hidden)]
-pub mod simulated;
+mod simulated;
 
 mod sockets;
 

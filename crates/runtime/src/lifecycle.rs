@@ -81,7 +81,7 @@ const PEER_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum interval between two warnings of the same kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The life cycle state machine for one run of a node: see the [module](self).
+/// The life cycle state machine for one run of a node: see the header of its module.
 #[derive(Clone, Debug)]
 pub struct Lifecycle {
     settings: Settings,

@@ -14,6 +14,7 @@ use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
 use crate::core::{Core, Outputs};
+use crate::data_directory::DataDirectory;
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
@@ -25,7 +26,7 @@ use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
-use crate::{Config, DataDirectory, Error, ErrorSource, Handler, Notice};
+use crate::{Config, Error, ErrorSource, Handler, Notice};
 
 /// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
 /// of Rust's default are too few for the deepest Lua script in a debug build.
@@ -401,36 +402,56 @@ impl<P: Process> Runtime<P> {
     }
 
     /// [`is_disk_full`](Self::is_disk_full), for a caller that then rejects a client's write. The
-    /// process can see that, and hand its leadership over.
-    #[doc(hidden)]
+    /// process sees that in `Context::has_rejected_write`, and can hand its leadership over.
+    ///
+    /// ```
+    /// use runtime::Runtime;
+    /// use runtime::transport::Process;
+    /// fn write<P: Process>(node: &Runtime<P>, request: P::Request) -> Result<(), &'static str> {
+    ///     if node.reject_write() {
+    ///         return Err("the disk is full");
+    ///     }
+    ///     node.request(request).map_err(|_| "the node is busy, or has exited")
+    /// }
+    /// ```
     #[must_use]
     pub fn reject_write(&self) -> bool {
         self.progress.reject_write()
     }
 
-    /// Whether a segment that a restart needs was deleted or truncated. The call is cheap.
-    #[doc(hidden)]
+    /// Whether a segment that a restart needs was deleted or truncated. The node still runs, but
+    /// cannot restart until the segment is back, or a checkpoint has replaced it. The call is cheap.
+    ///
+    /// ```
+    /// use runtime::Runtime;
+    /// use runtime::transport::Process;
+    /// fn is_healthy<P: Process>(node: &Runtime<P>) -> bool {
+    ///     !node.lacks_segment() && !node.is_identity_unwritable() && !node.is_disk_full()
+    /// }
+    /// ```
     #[must_use]
     pub fn lacks_segment(&self) -> bool {
         self.published.lacks_segment.load(Ordering::Relaxed)
     }
 
-    /// How often the log has become complete again after the loss of a segment. The call is cheap.
-    #[doc(hidden)]
+    /// How often the log has become complete again after the loss of a segment, since the start.
+    /// Unlike [`lacks_segment`](Self::lacks_segment), it also shows a loss that was repaired between
+    /// two calls. The call is cheap.
     #[must_use]
     pub fn log_repairs(&self) -> u64 {
         self.published.log_repairs.load(Ordering::Relaxed)
     }
 
-    /// Whether the writes of the file `identity` keep failing. The call is cheap.
-    #[doc(hidden)]
+    /// Whether the writes of the file `identity` keep failing. Until one succeeds, no node can
+    /// join, and the rollback of a peer may go unnoticed. The call is cheap.
     #[must_use]
     pub fn is_identity_unwritable(&self) -> bool {
         self.published.is_identity_unwritable.load(Ordering::Relaxed)
     }
 
-    /// Whether the node started as an empty initial member, and its new cluster has begun.
-    #[doc(hidden)]
+    /// Whether the node started as an empty initial member, and its new cluster has begun. Report
+    /// that to the operator: after the first start, it means that the data directories were lost or
+    /// not mounted. The call is cheap.
     #[must_use]
     pub fn has_founded(&self) -> bool {
         self.is_founding && self.origin() != crate::Origin::Unknown

@@ -87,8 +87,17 @@ impl StoppedLog {
         self.newest
     }
 
-    /// [`Error::Truncated`], if the log is known to have lost its end.
-    #[doc(hidden)]
+    /// Returns [`Error::Truncated`] if the log is known to have lost its end, and `None` if it is
+    /// not, or the file `identity` is unreadable. [`exclude_peers`](Self::exclude_peers) accepts
+    /// the loss.
+    ///
+    /// ```
+    /// fn warn_of_loss(log: &mut runtime::StoppedLog) {
+    ///     if let Some(loss) = log.loss() {
+    ///         eprintln!("acknowledged writes may be missing: {loss}");
+    ///     }
+    /// }
+    /// ```
     pub fn loss(&mut self) -> Option<Error> {
         lifecycle::find_log_loss(&mut self.files, self.owner.node, Some(self.newest)).ok()?
     }

@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use runtime::files::{Output, Readers, create_private_directory, replace, write_result};
+use runtime::internal::files::{Output, Readers, create_private_directory, replace, write_result};
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o777

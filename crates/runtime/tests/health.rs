@@ -1,6 +1,6 @@
 //! Tests of the health rule that `ctl status` and the simulated operator share.
 
-use runtime::health::{Problem, Report, problems};
+use runtime::internal::health::{Problem, Report, problems};
 use transport::NodeId;
 
 fn ready(linked: &[u32]) -> Report {

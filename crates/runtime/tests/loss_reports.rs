@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use runtime::Error;
-use runtime::lifecycle::{Action, ConnectionId, File, Lifecycle, MemoryFiles, Settings};
+use runtime::internal::lifecycle::{Action, ConnectionId, File, Lifecycle, MemoryFiles, Settings};
 use transport::environment::ClusterIdentity;
 use transport::{NodeId, Time, Token};
 

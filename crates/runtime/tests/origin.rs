@@ -5,7 +5,9 @@ use std::convert::Infallible;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings, fork};
+use runtime::internal::lifecycle::{
+    Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings, fork,
+};
 use runtime::{Config, Origin, Runtime};
 use testkit::sockets::{listen, wait};
 use transport::environment::{

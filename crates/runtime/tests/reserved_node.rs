@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use runtime::lifecycle::{Action, File, Lifecycle, MemoryFiles, Names, Settings};
+use runtime::internal::lifecycle::{Action, File, Lifecycle, MemoryFiles, Names, Settings};
 use transport::Time;
 
 const CLUSTER_ID: u64 = 6;

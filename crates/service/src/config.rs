@@ -295,7 +295,7 @@ impl Config {
         let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
         let is_initial = self.initial_voters().contains(&raft.id());
         // The binding needs the directory. If this fails, the runtime reports the cause.
-        let _ = runtime::files::create_private_directory(&self.directory);
+        let _ = runtime::internal::files::create_private_directory(&self.directory);
         let location = Location::new(&self.directory, self.imports && is_initial).bound();
         let restore = self.backup().filter(|_| is_initial);
         let origin = self.origin();

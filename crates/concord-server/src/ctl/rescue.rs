@@ -149,7 +149,7 @@ fn copy(data: &Path) -> io::Result<PathBuf> {
         let hint = if exists { "; move the copy of the earlier rescue away" } else { "" };
         io::Error::other(format!("{}: {error}{hint}", target.display()))
     };
-    runtime::files::private_directory().create(&target).map_err(target_error)?;
+    runtime::internal::files::private_directory().create(&target).map_err(target_error)?;
     if let Err(error) = copy_files(data, &target) {
         // A partial copy may have filled the disk, and would block the next attempt.
         let _ = fs::remove_dir_all(&target);

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use runtime::health::{self, Problem};
+use runtime::internal::health::{self, Problem};
 use serde_json::json;
 use transport::NodeId;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use redis_machine::{Endpoint, Member, Naming, Node, Server};
-use runtime::lifecycle::Verdict;
+use runtime::internal::lifecycle::Verdict;
 use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 

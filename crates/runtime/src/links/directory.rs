@@ -11,7 +11,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use super::deletion::{DeletionCheck, Presence};
-use crate::DataDirectory;
+use crate::data_directory::DataDirectory;
 use crate::in_use::InUse;
 use crate::lifecycle::{File, Files};
 use crate::log::{Dir, NeededSegments, OsDir, WaitingDir};

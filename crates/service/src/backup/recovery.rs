@@ -84,7 +84,7 @@ pub(crate) fn recover(
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
     if let Some(database) = Location::new(directory, false).database() {
-        runtime::files::create_private_directory(&scratch.0)
+        runtime::internal::files::create_private_directory(&scratch.0)
             .map_err(|error| io::Error::new(error.kind(), format!("{error}; {ACCESS_HINT}")))?;
         copy_directory(&database, &copy.state())?;
     }

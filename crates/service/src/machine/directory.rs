@@ -19,8 +19,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use runtime::DataDirectory;
-use runtime::in_use::retry_rename;
+use runtime::internal::{DataDirectory, retry_rename};
 
 /// Where a node keeps its database, and whether it may adopt an existing one.
 #[derive(Clone, Debug, Default)]
@@ -188,7 +187,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn create(&self, directory: &Path) -> io::Result<()> {
-        runtime::files::create_private_directory(directory)
+        runtime::internal::files::create_private_directory(directory)
     }
 
     fn remove(&self, directory: &Path) -> io::Result<()> {

@@ -21,7 +21,7 @@ pub(crate) use rejected_recovery::ExcludedHistory;
 mod watch;
 pub(crate) use watch::ProcessWatcher;
 
-use runtime::lifecycle::is_guess;
+use runtime::internal::lifecycle::is_guess;
 use runtime::{Error, ErrorSource};
 use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};

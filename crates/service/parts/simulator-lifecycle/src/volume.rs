@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 
 use raft_core::{Index, Members};
-use runtime::lifecycle::{File, Files, MemoryFiles};
+use runtime::internal::lifecycle::{File, Files, MemoryFiles};
 use transport::environment::Disk;
 use transport::{NodeId, Token};
 

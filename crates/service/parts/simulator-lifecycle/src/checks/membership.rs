@@ -11,7 +11,7 @@ use std::mem;
 use std::time::Duration;
 
 use raft_core::{Index, Members};
-use runtime::health;
+use runtime::internal::health;
 use transport::{NodeId, Token};
 
 use super::ProcessWatcher;

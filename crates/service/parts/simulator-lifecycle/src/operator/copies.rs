@@ -81,7 +81,7 @@ impl OperatorContext<'_, '_> {
         let mut volume = self.env.snapshot(source);
         volume.watermarks.clear();
         let seed = u64::from(volume.number);
-        if let Err(error) = runtime::lifecycle::fork(&mut volume, node, id, seed) {
+        if let Err(error) = runtime::internal::lifecycle::fork(&mut volume, node, id, seed) {
             self.env.violate("copy", format!("the copy of {source} cannot be forked: {error}"));
         }
 

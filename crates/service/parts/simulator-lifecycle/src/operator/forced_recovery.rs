@@ -4,7 +4,7 @@
 //! committed entry must keep every acknowledged write.
 
 use raft_core::Members;
-use runtime::lifecycle::exclude_peers;
+use runtime::internal::lifecycle::exclude_peers;
 use transport::NodeId;
 
 use super::{OperatorContext, UNTIL_STARTED};

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use runtime::Error;
 use runtime::bootstrap::{Rejection, Waiting};
-use runtime::lifecycle::{File, Files, cluster_id_in};
+use runtime::internal::lifecycle::{File, Files, cluster_id_in};
 use transport::NodeId;
 
 use super::OperatorContext;
