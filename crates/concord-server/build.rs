@@ -15,7 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let reflog = if env::var("PROFILE")? == "release" { reflog() } else { None };
     let reflog = reflog.unwrap_or_else(|| "b\"\"".to_owned());
     let source = format!(
-        "#[doc(hidden)]\n#[macro_export]\nmacro_rules! reflog {{ () => {{ {reflog} }}; }}\n"
+        "/// Expands to the last bytes of the Git reflog, for `version!`.\n#[macro_export]\nmacro_rules! reflog {{ () => {{ {reflog} }}; }}\n"
     );
     Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("reflog.rs"), source)?)
 }

@@ -20,15 +20,10 @@ mod serve;
 pub use serve::Serve;
 
 // Shared with the fuzz targets.
-#[doc(hidden)]
 pub mod backup_format;
 
 // Shared with the other commands of `concord`.
-#[doc(hidden)]
 pub mod exit;
-#[doc(hidden)]
 pub mod say;
-#[doc(hidden)]
 pub mod terminal;
-#[doc(hidden)]
 pub mod version;

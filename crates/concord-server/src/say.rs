@@ -121,7 +121,6 @@ fn write_or_count(mut out: impl Write, lost: &AtomicU64, text: fmt::Arguments<'_
 }
 
 /// `println!`, but without a panic.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! say_macro {
     ($($text:tt)*) => { $crate::say::line(format_args!($($text)*)) };
@@ -133,7 +132,6 @@ macro_rules! note {
 }
 
 /// `eprintln!`, but without a panic.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! log_macro {
     ($($text:tt)*) => { $crate::say::log_line(format_args!($($text)*)) };

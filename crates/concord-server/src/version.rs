@@ -9,7 +9,6 @@ include!(concat!(env!("OUT_DIR"), "/reflog.rs"));
 const DIGITS: usize = 10;
 
 /// Expands to the text of `--version`, as a `&'static str`.
-#[doc(hidden)]
 #[macro_export]
 macro_rules! version {
     // A constant, so that the rest of the reflog stays out of the binary.
