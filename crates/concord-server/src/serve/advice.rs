@@ -308,7 +308,7 @@ impl Serve {
         let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
         let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
-            "{program} serve --join {server} --address {address} --data {new}{cluster}{id}{password}{tls}"
+            "{program} serve --join {server} --advertise {address} --data {new}{cluster}{id}{password}{tls}"
         );
 
         let substitutions = [

@@ -238,7 +238,7 @@ impl Operator {
         let contact = self.pick();
         let contact = self.site.address(contact);
         let own = self.site.address(machine);
-        ["--join", &contact, "--address", &own].map(str::to_owned).to_vec()
+        ["--join", &contact, "--advertise", &own].map(str::to_owned).to_vec()
     }
 
     fn add_member(&mut self) -> bool {
