@@ -9,10 +9,10 @@ mod backup;
 pub(crate) mod client;
 mod compact;
 pub(crate) mod error_reply;
+mod forced_recovery;
 pub(crate) mod identity;
 mod import;
 pub(crate) mod members;
-mod rescue;
 mod restore;
 pub(crate) mod retry;
 mod router;
@@ -122,7 +122,8 @@ enum Action {
     ///
     /// Without --accept-loss, it only reports what may be lost. It keeps a copy of the data
     /// directory next to the original, or inside it if that is a volume.
-    Rescue {
+    #[command(name = "rescue")]
+    ForcedRecovery {
         /// Data directory of the node.
         data: PathBuf,
         /// A lost member to reject if it returns. Needed only if the data directory has no
@@ -156,8 +157,8 @@ impl Ctl {
         if let Action::Fork { data, new_id } = &self.action {
             return identity::fork(data, *new_id);
         }
-        if let Action::Rescue { data, lost, before, accept_loss } = &self.action {
-            return rescue::run(data, lost, before.map(Index), *accept_loss);
+        if let Action::ForcedRecovery { data, lost, before, accept_loss } = &self.action {
+            return forced_recovery::run(data, lost, before.map(Index), *accept_loss);
         }
         if let Action::Verify { file } = &self.action {
             let verified =
@@ -208,7 +209,7 @@ impl Ctl {
             }
             Action::Restore { file } => restore::run(&mut client, file)?,
             Action::Import(import) => return import.run(client),
-            Action::Verify { .. } | Action::Rescue { .. } | Action::Fork { .. } => {}
+            Action::Verify { .. } | Action::ForcedRecovery { .. } | Action::Fork { .. } => {}
         }
         Ok(Ending::Holds)
     }
@@ -232,7 +233,7 @@ impl Ctl {
     /// Checks `--cluster-id` for the commands that work on data directories.
     fn check_directories(&self) -> Result<(), BadInput> {
         let directories = match &self.action {
-            Action::Rescue { data, .. } | Action::Backup { folder: Some(data), .. } => {
+            Action::ForcedRecovery { data, .. } | Action::Backup { folder: Some(data), .. } => {
                 std::slice::from_ref(data)
             }
             Action::Fork { data, .. } => data,

@@ -46,19 +46,20 @@ pub(super) fn run(
     });
     let dropped = dropped.transpose().map_err(|error| dir_error(&error))?;
 
-    let rescue = ForcedRecovery::plan(&config.allow_membership_changes(), records, members);
-    let mut rescue = rescue.map_err(|error| dir_error(&error))?;
-    let end = rescue.loss().last;
+    let recovery = ForcedRecovery::plan(&config.allow_membership_changes(), records, members);
+    let mut recovery = recovery.map_err(|error| dir_error(&error))?;
+    let end = recovery.loss().last;
     if let Some(before) = before {
-        rescue =
-            rescue.before(before).ok_or_else(|| dir_error(&"the log does not hold that entry"))?;
+        recovery = recovery
+            .before(before)
+            .ok_or_else(|| dir_error(&"the log does not hold that entry"))?;
     }
 
     let cluster_id = StoppedLog::cluster_id_in(data).ok().flatten();
     if let Some(id) = cluster_id {
         say!("cluster ID: {id:016x}");
     }
-    explain(&log, end, &rescue, dropped.as_deref());
+    explain(&log, end, &recovery, dropped.as_deref());
     if !is_accepted {
         let (condition, option) = match before {
             Some(before) => ("To drop these entries", format!(" --before {}", before.0)),
@@ -75,8 +76,8 @@ pub(super) fn run(
     let copy = copy(data).map_err(|error| dir_error(&error))?;
     say!("{}: a copy of the original data directory", copy.display());
 
-    let lost_voters = rescue.loss().lost_voters.clone();
-    let records: Vec<Stored<Record>> = rescue.accept_loss(log.newest());
+    let lost_voters = recovery.loss().lost_voters.clone();
+    let records: Vec<Stored<Record>> = recovery.accept_loss(log.newest());
     log.append(&records).map_err(|error| dir_error(&error))?;
     let mut abandoned = lost_voters;
     abandoned.extend(lost.iter().copied().map(NodeId));
@@ -105,10 +106,10 @@ fn node_of_local(data: &Path) -> Option<PathBuf> {
 fn explain(
     log: &StoppedLog,
     last: Position,
-    rescue: &ForcedRecovery<redis_machine::Command>,
+    recovery: &ForcedRecovery<redis_machine::Command>,
     dropped: Option<&str>,
 ) {
-    let (node, loss) = (log.node().0, rescue.loss());
+    let (node, loss) = (log.node().0, recovery.loss());
     let lost: Vec<String> = loss.lost_voters.iter().map(|id| id.0.to_string()).collect();
     let others = match &lost[..] {
         [] => "all other members".to_owned(),
