@@ -18,6 +18,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use crate::in_use::Access;
+use crate::runtime::seed;
 
 /// The longest chain of symbolic links, as in Linux.
 const LINKS_MAX: usize = 40;
@@ -248,8 +249,8 @@ fn temporary_path(target: &Path) -> PathBuf {
         name.pop();
     }
 
-    // The hasher's keys are random. A process ID would repeat in containers that share a volume.
-    let random = RandomState::new().hash_one(());
+    // A process ID would repeat in containers that share a volume.
+    let random = seed();
     directory_of(target).join(format!("{name}.{random:016x}.partial"))
 }
 

@@ -565,8 +565,7 @@ impl<P: Process> std::fmt::Debug for Runtime<P> {
 
 /// A random number that differs from call to call, and from node to node.
 pub(crate) fn seed() -> u64 {
-    // The hasher's keys are random.
-    RandomState::new().build_hasher().finish()
+    getrandom::u64().expect("the operating system has a random source")
 }
 
 /// Opens the write-ahead log, and recovers the process from it.

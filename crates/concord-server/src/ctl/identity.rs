@@ -61,9 +61,10 @@ fn compare(found: Option<NonZeroU64>, expected: NonZeroU64) -> Result<(), String
 /// Gives copied data directories one new cluster ID. All are locked and checked before the first
 /// one changes.
 pub(super) fn fork(directories: &[PathBuf], id: Option<NonZeroU64>) -> Result<Ending, BadInput> {
-    // The hasher's keys are random.
-    let random = || NonZeroU64::MIN | RandomState::new().build_hasher().finish();
-    let id = id.unwrap_or_else(random);
+    let id = match id {
+        Some(id) => id,
+        None => NonZeroU64::MIN | getrandom::u64().map_err(BadInput::new)?,
+    };
 
     let (mut logs, mut members) = (Vec::<StoppedLog>::new(), Vec::new());
     for data in directories {

@@ -93,7 +93,10 @@ impl Config {
         self.backup_error = self.backup().and_then(|backup| backup.verify(build).err());
         // If the backup is unusable, pick a unique origin, so that this node can join a cluster but
         // never create one.
-        let unique = self.backup_error.as_ref().map(|error| RandomState::new().hash_one(error));
+        let unique = self
+            .backup_error
+            .as_ref()
+            .map(|_| getrandom::u64().expect("the operating system has a random source"));
         Ok(bootstrap.origin(unique.unwrap_or_else(|| self.origin())))
     }
 

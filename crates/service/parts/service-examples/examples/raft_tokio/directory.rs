@@ -12,7 +12,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use std::{fmt, fs};
 
 use raft_core::transport::NodeId;
@@ -69,7 +69,7 @@ impl fmt::Display for Identity {
 
 pub(crate) fn found(directory: &Path, address: SocketAddr) -> Result<Identity, Failure> {
     prepare(directory)?;
-    let cluster = RandomState::new().hash_one(SystemTime::now());
+    let cluster = getrandom::u64().expect("the operating system has a random source");
     create(directory, Identity { cluster, id: FIRST_NODE, address })
 }
 

@@ -68,7 +68,7 @@ impl Node {
 
         // Without this, Raft would deliver entries that the state already includes.
         let config = config.last_applied(machine::applied(&database)?);
-        let seed = RandomState::new().hash_one(identity.id);
+        let seed = getrandom::u64().expect("the operating system has a random source");
         let mut driver = Driver::recover(identity.id, &config, records, seed)?;
         driver.fit(Limits::new(MESSAGE_BYTES_MAX as usize))?;
 
