@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use percent_encoding::percent_decode_str;
+
 const FORM: &str = "expected redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS";
 
 /// A parsed URL. It displays without the user and the password.
@@ -61,18 +63,12 @@ impl fmt::Display for Url {
     }
 }
 
-/// Decodes escapes such as `%40` (RFC 3986, section 2.1). Returns `None` for an empty string.
+/// Decodes escapes such as `%40` (RFC 3986, section 2.1). A `%` that begins no escape stands for
+/// itself. Returns `None` for an empty string.
 fn decode(text: &str) -> Result<Option<String>, &'static str> {
-    const ESCAPE: &str = "its user or password has an invalid escape: write % as %25";
-    let mut pieces = text.split('%');
-    let mut bytes = pieces.next().unwrap_or_default().as_bytes().to_vec();
-    for piece in pieces {
-        let (digits, rest) = piece.split_at_checked(2).ok_or(ESCAPE)?;
-        bytes.push(u8::from_str_radix(digits, 16).or(Err(ESCAPE))?);
-        bytes.extend_from_slice(rest.as_bytes());
-    }
-    let text = String::from_utf8(bytes).or(Err(ESCAPE))?;
-    Ok(Some(text).filter(|text| !text.is_empty()))
+    let decoded = percent_decode_str(text).decode_utf8();
+    let text = decoded.or(Err("its user or password has an invalid escape: write % as %25"))?;
+    Ok(Some(text.into_owned()).filter(|text| !text.is_empty()))
 }
 
 #[cfg(test)]
@@ -89,6 +85,7 @@ mod tests {
             ("redis://word@old:1", true, "old:1/0", Some("word"), None),
             ("redis://:a/b@c:d@old", false, "old:6379/0", None, Some("a/b@c:d")),
             ("redis://me:%25%c3%A9x@old", false, "old:6379/0", Some("me"), Some("%éx")),
+            ("redis://:50%4@old", false, "old:6379/0", None, Some("50%4")),
         ] {
             let url = Url::parse(text, has_file).unwrap();
             assert_eq!(url.to_string(), name);
@@ -99,7 +96,7 @@ mod tests {
 
     #[test]
     fn malformed_url_is_rejected() {
-        for rest in ["", "me:word", "old?password=word", "old/x", "old:65536", "::1", ":%4@old"] {
+        for rest in ["", "me:word", "old?password=word", "old/x", "old:65536", "::1", ":%ff@old"] {
             assert!(Url::parse(&format!("redis://{rest}"), false).is_err(), "{rest}");
         }
         assert!(Url::parse("old:6379", false).is_err());
