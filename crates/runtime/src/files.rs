@@ -7,8 +7,7 @@
 //!
 //! # Invariants
 //!
-//! - A file holds either its old or its complete new content, even after a crash (but see
-//!   [`write_result`]).
+//! - A file holds either its old or its complete new content, even after a crash.
 //! - Each writer has its own temporary file. With concurrent writers, the last one wins.
 //! - A replaced file keeps its mode, and symbolic links to it are preserved.
 
@@ -17,7 +16,6 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
-use crate::in_use::Access;
 use crate::runtime::seed;
 
 /// The longest chain of symbolic links, as in Linux.
@@ -94,15 +92,6 @@ impl Output {
             directory => sync_if_supported(&directory?),
         }
     }
-
-    /// Makes the new content visible, without an fsync.
-    fn publish(mut self) -> io::Result<()> {
-        if let Some(Rename { temporary, target }) = &self.rename {
-            fs::rename(temporary, target)?;
-        }
-        self.rename = None;
-        Ok(())
-    }
 }
 
 impl Write for Output {
@@ -133,32 +122,6 @@ pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> 
     let mut output = Output::create(path, readers)?;
     output.write_all(content)?;
     output.commit()
-}
-
-/// Writes a result that can be computed again, such as a report. Unlike [`replace`], it overwrites
-/// a file that cannot be replaced: one in a read-only directory, one mounted into a container, or
-/// one that another program has open. It needs no fsync, which some network file systems reject, so
-/// a power loss may damage it.
-///
-/// # Errors
-///
-/// The file cannot be written.
-pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
-    use ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
-
-    let replaced = Output::create(path, Readers::Anyone).and_then(|mut output| {
-        output.write_all(content)?;
-        output.publish()
-    });
-    match replaced {
-        Err(error)
-            if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem)
-                || Access::Rename.is_blocked(&error) =>
-        {
-            fs::write(path, content)
-        }
-        outcome => outcome,
-    }
 }
 
 /// Creates a directory that only its owner can enter. An existing one keeps its mode, and missing

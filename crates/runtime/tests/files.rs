@@ -9,7 +9,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
-use runtime::internal::files::{Output, Readers, create_private_directory, replace, write_result};
+use runtime::internal::files::{Output, Readers, create_private_directory, replace};
 
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o777
@@ -96,6 +96,6 @@ fn named_pipe_is_written_directly() {
 fn descriptor_path_is_written_directly() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let path = format!("/dev/fd/{}", file.as_raw_fd());
-    write_result(Path::new(&path), b"report").unwrap();
+    replace(Path::new(&path), b"report", Readers::Anyone).unwrap();
     assert_eq!(file.as_file().metadata().unwrap().len(), 6);
 }
