@@ -126,7 +126,7 @@ fn log_waits_for_spare_and_names_it() {
         dir.hold("spare", hold);
         let mut batch = frames(41..=60, None);
         assert_eq!(log.append(&mut batch).unwrap(), None);
-        assert_eq!(log.needed.take_blocker().unwrap().file, "`spare`");
+        assert_eq!(log.needed.take_blocker().unwrap().files, ["spare"]);
         assert!(!log.is_disk_full());
 
         let changes = dir.state().changes;

@@ -33,6 +33,7 @@
 //! be unreadable after a power loss.
 //!
 //! ```toml
+//! getrandom = "0.4"
 //! redb = "5.0.1"
 //! serde = { version = "1", features = ["derive"] }
 //! tempfile = "3"
