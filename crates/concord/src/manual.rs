@@ -59,7 +59,7 @@ fn write_pages(command: &clap::Command, directory: &Path) -> Result<(), BadInput
 }
 
 fn write(path: &Path, content: &[u8]) -> Result<(), BadInput> {
-    runtime::files::write_result(path, content).map_err(|error| BadInput::at(path.display(), error))
+    fs::write(path, content).map_err(|error| BadInput::at(path.display(), error))
 }
 
 fn create_dir(dir: PathBuf) -> Result<PathBuf, BadInput> {

@@ -3,7 +3,7 @@
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
-use runtime::files::{self, Output, Readers};
+use runtime::internal::files::{Output, Readers};
 
 use crate::exit::BadInput;
 
@@ -41,7 +41,6 @@ impl ReportFile {
 
     /// Replaces the content of the file.
     pub(crate) fn write(&self, text: &str) -> Result<(), BadInput> {
-        files::write_result(&self.0, text.as_bytes())
-            .map_err(|error| BadInput::at(self.0.display(), error))
+        fs::write(&self.0, text).map_err(|error| BadInput::at(self.0.display(), error))
     }
 }

@@ -44,7 +44,6 @@ use std::sync::{Arc, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use runtime::bootstrap::Cluster;
 use runtime::{Alarm, Error, Runtime, Tls};
 use transport::RequestId;
 
@@ -131,10 +130,7 @@ impl Server {
         tls: Option<Tls>,
         mut naming: Naming,
     ) -> Result<Self, Error> {
-        let io = |error: std::io::Error| Error::Io {
-            action: "listen to clients".into(),
-            reason: error.to_string(),
-        };
+        let io = |error| Error::io("listen to clients")(error);
         let address = config.listener.local_addr().map_err(io)?;
         // Use the largest backlog: the clients of a failed node reconnect together, and a client
         // that finds the backlog full retries only after a second.
@@ -210,13 +206,6 @@ impl Server {
         mailbox.push(Event::Members { ids: Vec::new(), joined: Vec::new() });
         drop(mailbox);
         self.mailbox.ring();
-    }
-
-    /// Returns this server's side of a [bootstrap by name](runtime::bootstrap), whose addresses
-    /// have the form of [`Endpoint::parse`].
-    #[must_use]
-    pub fn cluster(&self) -> Arc<dyn Cluster> {
-        self.runtime.clone()
     }
 
     /// Takes the queued events that [need an operator's attention](Warning::is_fault).

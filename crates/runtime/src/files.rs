@@ -12,7 +12,6 @@
 //! - A replaced file keeps its mode, and symbolic links to it are preserved.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 

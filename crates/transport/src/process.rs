@@ -256,8 +256,8 @@ pub struct Stored<R> {
 pub trait Recover: Process {
     /// The operator's configuration, such as peers, timeouts and limits.
     type Config;
-    /// The error that recovery returns.
-    type Error: core::error::Error;
+    /// The error that recovery returns. An environment passes it on to its caller.
+    type Error: core::error::Error + Send + Sync + 'static;
 
     /// Rebuilds the process from `records`. Without records, it creates a new node.
     ///

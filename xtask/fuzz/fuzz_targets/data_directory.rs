@@ -13,7 +13,7 @@ use std::num::NonZeroU64;
 
 use libfuzzer_sys::fuzz_target;
 use runtime::StoppedLog;
-use runtime::lifecycle::{self, File, Files, MemoryFiles};
+use runtime::internal::lifecycle::{self, File, Files, MemoryFiles};
 use transport::{NodeId, Token};
 
 const MAGIC: &[u8] = b"concordL";
@@ -33,7 +33,7 @@ fn identity(body: &[u8]) {
     }
 
     lifecycle::find_log_loss(&mut files, NodeId(0), Some(Token(9))).unwrap();
-    lifecycle::give_up_peers(&mut files, NodeId(0), &[NodeId(2)], 1).unwrap();
+    lifecycle::exclude_peers(&mut files, NodeId(0), &[NodeId(2)], 1).unwrap();
     lifecycle::fork(&mut files, NodeId(0), NonZeroU64::MAX, 2).unwrap();
     assert_eq!(lifecycle::cluster_id_in(&mut files).unwrap(), Some(NonZeroU64::MAX));
 }

@@ -1,7 +1,6 @@
 //! Cluster IDs in `ctl`: the `--cluster-id` check, which keeps a command from running against the
 //! wrong cluster, and `ctl fork`.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, Error};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};

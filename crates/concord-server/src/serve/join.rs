@@ -26,7 +26,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use redis_machine::Endpoint;
-use runtime::{DataDirectory, StoppedLog, Tls};
+use runtime::internal::DataDirectory;
+use runtime::{StoppedLog, Tls};
 use saved::Saved;
 pub(super) use saved::{file, read_toml};
 

@@ -3,15 +3,15 @@
 //! A dedicated thread logs them, because the main thread blocks on the node during a long step, and
 //! the notice about that step must not be delayed.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use runtime::Notice;
-use runtime::phrases::ID_UNSTATED;
 
-use super::advice;
+use super::advice::{self, ID_UNSTATED};
 use crate::exit::BadInput;
 use crate::journal::Journal;
 
@@ -23,6 +23,7 @@ const LINK_NOTICE_PAUSE: Duration = Duration::from_secs(60);
 pub(super) fn log(
     notices: Receiver<Notice>,
     journal: Arc<Journal>,
+    data: PathBuf,
     is_local: bool,
 ) -> Result<JoinHandle<Option<String>>, BadInput> {
     let log = move || {
@@ -36,9 +37,9 @@ pub(super) fn log(
                 // The nodes of `--local` share one directory, and are meant for trials.
                 Notice::Warning(warning) if warning.kind == ID_UNSTATED && is_local => {}
                 Notice::Warning(warning) if warning.kind == "segment-missing" => {
-                    journal.error(advice::with_steps(&warning));
+                    journal.error(advice::with_steps(&warning, &data));
                 }
-                Notice::Warning(warning) => journal.warn(advice::with_steps(&warning)),
+                Notice::Warning(warning) => journal.warn(advice::with_steps(&warning, &data)),
                 _ if link_notice.is_some_and(|at| at.elapsed() < LINK_NOTICE_PAUSE) => {}
                 _ => {
                     link_notice = Some(Instant::now());

@@ -236,7 +236,7 @@ pub(crate) fn write_history(scenario: &Scenario, seed: u64, file: &Path) -> Resu
         return Err(BadInput::at("--history", message));
     };
     let history = write().map_err(|error| BadInput::at(file.display(), error))?;
-    runtime::files::write_result(file, write_json_lines(&history).as_bytes())
+    std::fs::write(file, write_json_lines(&history))
         .map_err(|error| BadInput::at(file.display(), error))
 }
 

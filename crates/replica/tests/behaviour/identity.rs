@@ -236,7 +236,7 @@ fn sole_voter_rejects_shortened_log_until_forced_recovery() {
     for _ in 0..2 {
         assert!(matches!(start_error(&harness, &cluster), Some(Error::Truncated { .. })));
     }
-    stopped_log(&harness).give_up_peers().unwrap();
+    stopped_log(&harness).exclude_peers(&[]).unwrap();
     assert!(fs::read(&segment).unwrap() == shorter, "a rejection or an inspection has written");
     assert_eq!(harness.start([config(1, &[1])], &[])[0].done(&GET), 100);
 }

@@ -1,6 +1,5 @@
 //! Options for replica comparison and for starting a cluster from a backup or an import.
 
-use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

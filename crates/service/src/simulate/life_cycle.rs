@@ -264,7 +264,7 @@ impl Application for Program {
             ("there is no database to import", StartFailure::NothingToImport),
             ("a restore was interrupted", StartFailure::OtherBackup),
             ("has begun to restore another backup", StartFailure::OtherBackup),
-            ("holds another database", StartFailure::OtherBackup),
+            ("holds another database", StartFailure::OtherDatabase),
             ("restore the whole data directory", StartFailure::OtherBackup),
         ];
         causes.into_iter().find(|(text, _)| reason.contains(text)).map(|(_, cause)| cause)

@@ -28,7 +28,7 @@ use super::{Report, disk, late_view, progress};
 use crate::application::Build;
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::ENTRY_VERSION_FIRST;
-use crate::error::Halt;
+use crate::error::{Halt, STATE_BEHIND_LOG};
 use crate::machine::NEWER_ENTRIES_PREFIX;
 use crate::server::{Event, Operation, Query, Request, Server, Settings};
 use crate::{Failure, Status, Verdict};
@@ -39,9 +39,6 @@ const DOWNTIME: Duration = Duration::from_millis(20);
 
 /// One in this many crashes is followed by a rollback of the database.
 const CRASHES_PER_ROLLBACK: u64 = 6;
-
-/// A fragment of the startup error for a database that lacks entries which the log has compacted.
-const STATE_BEHIND_LOG: &str = "it was lost, rolled back or replaced";
 
 pub(super) type Cx<'a> = WorkloadContext<'a, Server>;
 

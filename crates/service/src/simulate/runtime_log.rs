@@ -1,6 +1,6 @@
 //! Adapts the `runtime` write-ahead log to the simulator's `StoredLog` trait.
 
-use runtime::simulated::SimulatedLog;
+use runtime::internal::simulated::SimulatedLog;
 use simulator::StoredLog;
 use transport::Token;
 use transport::environment::Choose;

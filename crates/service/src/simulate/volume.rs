@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::{fs, mem};
 
-use runtime::simulated::SimulatedDisk;
+use runtime::internal::simulated::SimulatedDisk;
 use serde::{Deserialize, Serialize};
 use transport::Bytes;
 use transport::codec::{Bincode, Codec};

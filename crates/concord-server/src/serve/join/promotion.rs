@@ -5,7 +5,8 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 use redis_machine::phrases::NOT_EXECUTED;
-use runtime::{DataDirectory, StoppedLog, Tls};
+use runtime::internal::DataDirectory;
+use runtime::{StoppedLog, Tls};
 
 use super::Saved;
 use crate::ctl::access::Access;

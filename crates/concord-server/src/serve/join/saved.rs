@@ -4,7 +4,7 @@ use std::io;
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
-use runtime::files::{self, Readers};
+use runtime::internal::files::{self, Readers};
 use toml::de::DeTable;
 use toml_writer::ToTomlValue;
 

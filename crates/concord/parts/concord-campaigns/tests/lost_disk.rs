@@ -125,7 +125,7 @@ where
         self.restart(LOST, Setting::ReplacesLostDisk);
         wait("the exit", || !self.runtime(LOST).is_running());
         let exit = self.runtime(LOST).stop();
-        assert!(matches!(exit, Err(Error::OtherFolder { .. })), "{exit:?}");
+        assert!(matches!(exit, Err(Error::OtherDirectory { .. })), "{exit:?}");
         assert!(self.runtime(0).is_running());
     }
 }

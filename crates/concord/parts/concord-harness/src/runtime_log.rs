@@ -1,6 +1,6 @@
 //! The write-ahead log of `runtime` as the simulator's stored log.
 
-use runtime::simulated::SimulatedLog;
+use runtime::internal::simulated::SimulatedLog;
 use simulator::StoredLog;
 use transport::Token;
 use transport::environment::Choose;

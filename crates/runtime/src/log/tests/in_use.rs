@@ -186,10 +186,7 @@ fn start_waits_and_warns_of_file_in_use() {
 
         let mut waiting = WaitingDir::new(Arc::new(dir.clone()));
         let error = start(waiting.without_wait()).unwrap_err();
-        assert!(
-            matches!(&error, crate::Error::InUse { files, .. } if files.contains(&name)),
-            "{error}"
-        );
+        assert!(matches!(&error, Error::InUse { files, .. } if files.contains(&name)), "{error}");
         assert!(error.to_string().contains(&format!("`{name}` is in use")), "{error}");
 
         // The operator reacts to the warning.

@@ -9,7 +9,9 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use runtime::Error;
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings, find_log_loss};
+use runtime::internal::lifecycle::{
+    Action, ConnectionId, Lifecycle, Names, Route, Settings, find_log_loss,
+};
 use transport::driver::Now;
 use transport::environment::ClusterVersions;
 use transport::phrases::LEADER;

@@ -173,8 +173,7 @@ impl Artefact {
     /// Writes the replay file.
     pub fn write(&self, file: &Path) -> Result<(), TestbedError> {
         let text = serde_json::to_string_pretty(self).map_err(TestbedError::new)?;
-        runtime::files::write_result(file, (text + "\n").as_bytes())
-            .map_err(|error| TestbedError::at(file.display(), error))
+        std::fs::write(file, text + "\n").map_err(|error| TestbedError::at(file.display(), error))
     }
 
     fn replay(&self, drawn: Drawn) -> Result<SeedRun, TestbedError> {

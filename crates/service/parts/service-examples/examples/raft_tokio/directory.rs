@@ -9,7 +9,6 @@
 //! Invariant: no identity ever gets a second database. A node with an empty one would have forgotten
 //! its votes and its acknowledgements, and could elect a leader that lacks committed writes.
 
-use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;

@@ -10,7 +10,6 @@
 //! cleanup: it is the same as a crash.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
 use std::mem;
 use std::pin::pin;
 use std::time::Duration;
