@@ -10,7 +10,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use super::cargo::{all_targets, run_tests, skipped_tests, with, with_huge_pages};
-use super::{defaults, no_std, standalone};
+use super::{defaults, standalone};
 use crate::findings::Findings;
 use crate::lints::Lints;
 use crate::scope::Scope;
@@ -22,6 +22,33 @@ const MACOS: &str = "aarch64-apple-darwin";
 const LINUX_32_BIT: &str = "i686-unknown-linux-gnu";
 const WASM: &str = "wasm32-unknown-unknown";
 const BARE_METAL: &str = "thumbv7em-none-eabi";
+
+/// The crates that must be `no_std`. Without that attribute, a crate fails the step `bare-metal`,
+/// whose target has no `std`.
+const NO_STD: &[&str] = &[
+    "cap-model",
+    "clocks",
+    "consistency",
+    "consistency-history",
+    "consistency-isolation",
+    "consistency-linearizable",
+    "crdt",
+    "diagram",
+    "kv",
+    "objects",
+    "paxos-core",
+    "quorum",
+    "raft-core",
+    "replica",
+    "snapshot",
+    "staleness",
+    "stores",
+    "strategy",
+    "transport",
+];
+
+/// The only features of those crates that may require `std`.
+const NEEDS_STD: &[&str] = &["default", "std", "weaken"];
 
 /// The example of `service` takes about a second.
 const EXAMPLE_LIMIT: Duration = Duration::from_secs(120);
@@ -112,7 +139,7 @@ fn ring_override(lock: &str, target: &str) -> Result<String, String> {
 /// The CI step `wasm`: the `no_std` crates, with their default features.
 pub(super) fn wasm(workspace: &Workspace) -> Findings {
     let run = || {
-        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std::selection(workspace));
+        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std_selection(workspace)?);
         command.args(["--target", WASM]);
         deny_warnings(command).map(|()| passed(WASM))
     };
@@ -122,13 +149,25 @@ pub(super) fn wasm(workspace: &Workspace) -> Findings {
 /// The CI step `bare-metal`: the `no_std` crates, without their default features.
 pub(super) fn bare_metal(workspace: &Workspace) -> Findings {
     let run = || {
-        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std::selection(workspace));
+        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std_selection(workspace)?);
         command.args(["--no-default-features", "--target", BARE_METAL]);
         // Not every distribution of Rust has a prebuilt `core` for this target.
         command.arg("-Zbuild-std=core,alloc").env("RUSTC_BOOTSTRAP", "1");
         deny_warnings(command).map(|()| passed(BARE_METAL))
     };
     run().into()
+}
+
+/// Arguments that select the `no_std` crates, with all features that work without `std`.
+fn no_std_selection(workspace: &Workspace) -> Result<Vec<String>, String> {
+    let mut selection = Vec::new();
+    for name in NO_STD {
+        let features = workspace.require(name)?.features.keys();
+        let features = features.filter(|feature| !NEEDS_STD.contains(&feature.as_str()));
+        selection.push(format!("--package={name}"));
+        selection.extend(features.map(|feature| format!("--features={name}/{feature}")));
+    }
+    Ok(selection)
 }
 
 /// The CI step `32-bit`: the ordinary tests of the core crates and their dependencies, with the
@@ -277,6 +316,19 @@ mod tests {
             let findings = step(&workspace);
             assert!(findings.failures[0].contains("run .ci/toolchains"), "{findings:?}");
         }
+    }
+
+    #[test]
+    fn list_has_exactly_the_no_std_crates() {
+        let workspace = Workspace::load().unwrap();
+        let no_std = workspace.libraries().filter(|package| {
+            let source = read(package.library().unwrap()).unwrap();
+            source.lines().any(|line| line == "#![no_std]")
+        });
+
+        let mut names: Vec<_> = no_std.map(|package| package.name.as_str()).collect();
+        names.sort_unstable();
+        assert_eq!(names, NO_STD);
     }
 
     #[test]
