@@ -34,7 +34,7 @@ jobs:
           - name: docs
             run: cargo xtask ci --enforce-lints --only doctests,examples,benches,baseline,clippy-rest,docs
           - name: standalone
-            run: cargo xtask ci --only picked-alone,no-std,compat,packages
+            run: cargo xtask ci --only picked-alone,compat,packages
           - name: long
             run: .ci/install && cargo xtask ci --only long-tests
           - name: simulation

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::workspace::{Target, Workspace};
+use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
 /// The suffix of a benchmark's `madsim` binary. `madsim` replaces the clock and random source of
@@ -99,9 +99,12 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let benches = workspace.package("benches").ok_or("there is no package benches")?;
-    let is_program = |target: &&Target| target.kind.iter().any(|kind| kind == "bin");
-    let programs: Vec<&str> =
-        benches.targets.iter().filter(is_program).map(|target| target.name.as_str()).collect();
+    let programs: Vec<&str> = benches
+        .targets
+        .iter()
+        .filter(|it| it.is_bin())
+        .map(|target| target.name.as_str())
+        .collect();
     let names: Vec<&str> = programs
         .iter()
         .copied()

@@ -13,6 +13,7 @@ mod golden;
 mod hosts;
 mod integration;
 mod lints;
+mod markdown;
 mod mirror;
 mod mutants;
 mod package;

@@ -64,13 +64,12 @@ mod tests {
 
     #[test]
     fn only_scripts_are_executable() {
-        let dir = std::env::temp_dir().join(format!("xtask-mirror-{}", std::process::id()));
+        let dir = tempfile::tempdir().unwrap();
         let files = [("run.sh", "#!/bin/sh\n"), ("lib.rs", "#![no_std]\n")];
-        mirror(&dir, &files.map(|(name, text)| (name.into(), text.into())).into()).unwrap();
+        mirror(dir.path(), &files.map(|(name, text)| (name.into(), text.into())).into()).unwrap();
 
-        let mode = |name| fs::metadata(dir.join(name)).unwrap().permissions().mode();
+        let mode = |name| fs::metadata(dir.path().join(name)).unwrap().permissions().mode();
         let are_executable = files.map(|(name, _)| mode(name) & 0o100 != 0);
-        fs::remove_dir_all(&dir).unwrap();
         assert_eq!(are_executable, [true, false]);
     }
 }

@@ -12,6 +12,8 @@ mod provenance;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use cargo_metadata::DependencyKind;
+
 use crate::mirror::{self, Files};
 use crate::workspace::{Package, Workspace};
 use crate::{TaskResult, shell, sources};
@@ -210,7 +212,7 @@ fn add_with_dependencies<'a>(
     if order.contains(&package.name.as_str()) {
         return;
     }
-    let needed = package.dependencies.iter().filter(|it| it.kind.as_deref() != Some("dev"));
+    let needed = package.dependencies.iter().filter(|it| it.kind != DependencyKind::Development);
     for dependency in needed.filter_map(|it| workspace.package(&it.name)) {
         add_with_dependencies(workspace, dependency, order);
     }

@@ -1,5 +1,7 @@
 //! Checks that the classes quoted in the guide of `concord cap` match a real run.
 
+use crate::markdown;
+
 pub(crate) const CAP_PAGE: &str = "crates/concord/docs/cap.md";
 
 /// Reports the quoted lines that `concord cap` did not print.
@@ -13,10 +15,10 @@ pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
 }
 
 /// Returns the lines of all `text` code blocks that contain `marker`.
-fn block<'a>(readme: &'a str, marker: &str) -> Vec<&'a str> {
-    let blocks = readme.split("```text\n").skip(1);
-    let blocks = blocks.filter_map(|block| block.split("```").next());
-    blocks.filter(|block| block.contains(marker)).flat_map(str::lines).collect()
+fn block(readme: &str, marker: &str) -> Vec<String> {
+    let mut blocks = markdown::code_blocks(readme);
+    blocks.retain(|block| block.attributes == ["text"] && block.code.contains(marker));
+    blocks.iter().flat_map(|block| block.code.lines()).map(str::to_owned).collect()
 }
 
 #[cfg(test)]

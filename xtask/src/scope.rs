@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cargo_metadata::DependencyKind;
+
 use crate::workspace::Workspace;
 
 const CORE_CRATES: [&str; 7] =
@@ -26,7 +28,8 @@ impl Scope {
             if let Some(package) = workspace.package(name)
                 && names.insert(name.to_owned())
             {
-                let normal = package.dependencies.iter().filter(|it| it.kind.is_none());
+                let normal =
+                    package.dependencies.iter().filter(|it| it.kind == DependencyKind::Normal);
                 pending.extend(normal.map(|dependency| dependency.name.as_str()));
             }
         }

@@ -17,6 +17,14 @@ pub(crate) struct Run {
     pub(crate) elapsed: Duration,
 }
 
+/// The scheduling priority of a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Priority {
+    Normal,
+    /// For work beside tests that have timeouts. It has an effect only on Unix.
+    Low,
+}
+
 impl Run {
     pub(crate) fn succeeded(&self) -> bool {
         self.status.is_some_and(|status| status.success())
@@ -52,29 +60,6 @@ pub(crate) fn cargo_at(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Runs the command at a low priority, if `nice` is available.
-pub(crate) fn low_priority(command: Command) -> Command {
-    let mut nice = Command::new("nice");
-    nice.arg("true");
-    // The `nice` of Git for Windows would rewrite arguments that look like paths.
-    if !cfg!(unix) || !succeeds(nice) {
-        return command;
-    }
-
-    let mut nice = Command::new("nice");
-    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    if let Some(dir) = command.get_current_dir() {
-        nice.current_dir(dir);
-    }
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
-        };
-    }
-    nice
-}
-
 /// Formats the command as a shell command line.
 pub(crate) fn line(command: &Command) -> String {
     let mut words: Vec<String> = command
@@ -93,11 +78,20 @@ pub(crate) fn line(command: &Command) -> String {
 }
 
 /// Runs `command` until it exits or `limit` passes. A nonzero exit status is not an error.
-pub(crate) fn run(mut command: Command, limit: Option<Duration>) -> Result<Run, String> {
+pub(crate) fn run(command: Command, limit: Option<Duration>) -> Result<Run, String> {
+    run_at(Priority::Normal, command, limit)
+}
+
+/// As [`run`], at this priority.
+pub(crate) fn run_at(
+    priority: Priority,
+    mut command: Command,
+    limit: Option<Duration>,
+) -> Result<Run, String> {
     let failed = |error: io::Error| format!("cannot open a pipe: {error}");
     let (reader, writer) = io::pipe().map_err(failed)?;
     command.stdout(writer.try_clone().map_err(failed)?).stderr(writer);
-    finish(command, reader, limit)
+    finish(priority, command, reader, limit)
 }
 
 /// As [`run`], but keeps standard output only.
@@ -105,10 +99,11 @@ pub(crate) fn run_quietly(mut command: Command, limit: Option<Duration>) -> Resu
     let failed = |error: io::Error| format!("cannot open a pipe: {error}");
     let (reader, writer) = io::pipe().map_err(failed)?;
     command.stdout(writer).stderr(Stdio::null());
-    finish(command, reader, limit)
+    finish(Priority::Normal, command, reader, limit)
 }
 
 fn finish(
+    priority: Priority,
     mut command: Command,
     mut reader: PipeReader,
     limit: Option<Duration>,
@@ -119,6 +114,9 @@ fn finish(
     let mut child = command.spawn().map_err(failed)?;
     // `command` owns the write ends. Without dropping it, the pipe would never reach EOF.
     drop(command);
+    if priority == Priority::Low {
+        lower_priority(&child);
+    }
 
     let output = thread::spawn(move || {
         let mut bytes = Vec::new();
@@ -140,6 +138,18 @@ fn finish(
         elapsed: start.elapsed(),
     })
 }
+
+/// The programs that the child starts from now on inherit its priority.
+#[cfg(unix)]
+fn lower_priority(child: &Child) {
+    use rustix::process::{Pid, setpriority_process};
+
+    // This fails only if the child has exited, or has an even lower priority.
+    let _ = setpriority_process(Some(Pid::from_child(child)), 19);
+}
+
+#[cfg(not(unix))]
+fn lower_priority(_: &Child) {}
 
 /// Waits until the child has exited and `reader` has reached the end of its output.
 fn wait<T>(
@@ -164,8 +174,13 @@ fn wait<T>(
 
 /// Runs `command`, which must succeed. The error shows the command and the end of its output.
 pub(crate) fn check(command: Command) -> Result<String, String> {
+    check_at(Priority::Normal, command)
+}
+
+/// As [`check`], at this priority.
+pub(crate) fn check_at(priority: Priority, command: Command) -> Result<String, String> {
     let line = line(&command);
-    run(command, None)?.checked(&line)
+    run_at(priority, command, None)?.checked(&line)
 }
 
 /// Runs `command` with inherited output, and returns whether it succeeded.
@@ -248,15 +263,13 @@ mod tests {
         assert_eq!(tail(output, 1), "test a ... FAILED\n(2 lines omitted)\nend");
     }
 
+    #[cfg(target_os = "linux")]
     #[test]
-    fn low_priority_preserves_arguments_and_environment() {
-        let mut command = Command::new("rustc");
-        command.arg("--print").arg("sysroot").env("LANG", "C").env_remove("RUSTC_LOG");
-        let line = line(&command);
-        let wrapped = low_priority(command);
-        assert!(super::line(&wrapped).ends_with("--print sysroot"), "{line}");
-        assert_eq!(wrapped.get_envs().count(), 2);
-        assert!(succeeds(wrapped));
+    fn descendants_inherit_low_priority() {
+        // The priority changes after the start, so the script waits for that.
+        let mut command = Command::new("sh");
+        command.args(["-c", "until [ $(nice) = 19 ]; do sleep 0.01; done"]);
+        assert!(run_at(Priority::Low, command, Some(Duration::from_secs(30))).unwrap().succeeded());
     }
 
     #[test]

@@ -3,49 +3,40 @@
 use std::fmt;
 use std::time::Duration;
 
+use comfy_table::{CellAlignment, ContentLineStyle, LineStyle, TableStyle};
+
+const STYLE: TableStyle = TableStyle::new()
+    .header_lines(ContentLineStyle::none().junction(' '))
+    .header_separator(LineStyle::none().fill('-').junction(' '))
+    .content_lines(ContentLineStyle::none().junction(' '));
+
 /// A table with a heading row.
 #[derive(Debug)]
-pub(crate) struct Table {
-    rows: Vec<Vec<String>>,
-}
+pub(crate) struct Table(comfy_table::Table);
 
 impl Table {
     pub(crate) fn new(heading: &[&str]) -> Self {
-        Self { rows: vec![heading.iter().map(ToString::to_string).collect()] }
+        let mut table = comfy_table::Table::new();
+        table.load_style(STYLE).set_header(heading);
+        Self(table)
     }
 
     /// Appends a row; missing cells are empty.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = impl ToString>) {
-        self.rows.push(cells.into_iter().map(|cell| cell.to_string()).collect());
+        self.0.add_row(cells.into_iter().map(|cell| cell.to_string()));
     }
 }
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let columns = self.rows.iter().map(Vec::len).max().unwrap_or_default();
-        let cell =
-            |row: &[String], column: usize| row.get(column).map_or("", String::as_str).to_owned();
-        let width = |column| {
-            let cells = self.rows.iter().map(|row| cell(row, column).chars().count());
-            cells.max().unwrap_or_default()
-        };
-        let widths: Vec<usize> = (0..columns).map(width).collect();
-        let numeric: Vec<bool> = (0..columns)
-            .map(|column| self.rows.iter().skip(1).all(|row| is_number(&cell(row, column))))
-            .collect();
-
-        for (index, row) in self.rows.iter().enumerate() {
-            let cells = (0..columns).map(|column| {
-                let (text, width) = (cell(row, column), widths[column]);
-                if numeric[column] { format!("{text:>width$}") } else { format!("{text:<width$}") }
-            });
-            writeln!(f, "{}", cells.collect::<Vec<_>>().join("  ").trim_end())?;
-            if index == 0 {
-                let rules = widths.iter().map(|&width| "-".repeat(width));
-                writeln!(f, "{}", rules.collect::<Vec<_>>().join("  "))?;
+        let mut table = self.0.clone();
+        for (index, column) in table.column_iter_mut().enumerate() {
+            column.set_padding((u16::from(index > 0), 0));
+            if self.0.column_cells_iter(index).flatten().all(|cell| is_number(&cell.content())) {
+                column.set_cell_alignment(CellAlignment::Right);
             }
         }
-        Ok(())
+        writeln!(f, "{}", table.trim_fmt())
     }
 }
 
@@ -82,7 +73,7 @@ mod tests {
         table.row(["a longer name", "12.0", "FAIL"]);
         let expected = "\
 step           seconds  verdict
--------------  -------  -------
+------------- -------- --------
 format             0.7  PASS
 a longer name     12.0  FAIL
 ";
@@ -93,7 +84,7 @@ a longer name     12.0  FAIL
     fn short_row_has_empty_cells() {
         let mut table = Table::new(&["a", "b"]);
         table.row(["x"]);
-        assert_eq!(table.to_string(), "a  b\n-  -\nx\n");
+        assert_eq!(table.to_string(), "a  b\n- --\nx\n");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use serde::Deserialize;
+use cargo_metadata::{Dependency, MetadataCommand, Target};
 
 use crate::scope::Scope;
 use crate::{shell, sources};
@@ -21,34 +21,25 @@ const SUITE: &str = "--features=benches/suite,benches/counted";
 /// Gives a selection of packages the features of the whole workspace, so that it shares that build.
 pub(crate) const SHARED_FEATURES: &str = "--package=workspace-features";
 
-/// The packages of the workspace, as `cargo metadata` describes them.
-#[derive(Debug, Deserialize)]
+/// The packages of the workspace, and the options of the task that builds them.
+#[derive(Debug)]
 pub(crate) struct Workspace {
-    #[serde(rename = "workspace_root")]
     pub(crate) root: PathBuf,
     target_directory: PathBuf,
     pub(crate) packages: Vec<Package>,
-    /// The IDs of the packages that plain Cargo commands select.
-    workspace_default_members: Vec<String>,
+    /// The names of the packages that plain Cargo commands select.
+    default_members: Vec<String>,
     /// The multiplier for the number of seeds in the long tests.
-    #[serde(default = "default_times")]
     pub(crate) times: u32,
     /// Whether to compile incrementally, which the `dev` profile does not.
-    #[serde(default)]
     pub(crate) is_incremental: bool,
     /// Whether [lints](crate::lints) fail a task with any version of Rust.
-    #[serde(default)]
     pub(crate) enforces_lints: bool,
-    #[serde(skip)]
     pub(crate) scope: Scope,
 }
 
-const fn default_times() -> u32 {
-    1
-}
-
-/// A workspace member.
-#[derive(Clone, Debug, Deserialize)]
+/// A workspace member, with the fields that the tasks use.
+#[derive(Clone, Debug)]
 pub(crate) struct Package {
     pub(crate) name: String,
     pub(crate) description: Option<String>,
@@ -60,26 +51,6 @@ pub(crate) struct Package {
     pub(crate) publish: Option<Vec<String>>,
 }
 
-/// One line of a dependency table. `kind` is absent for a normal dependency.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(crate) struct Dependency {
-    pub(crate) name: String,
-    pub(crate) rename: Option<String>,
-    pub(crate) kind: Option<String>,
-    pub(crate) path: Option<PathBuf>,
-}
-
-/// A library, program or test of a package.
-#[derive(Clone, Debug, Deserialize)]
-pub(crate) struct Target {
-    pub(crate) name: String,
-    pub(crate) kind: Vec<String>,
-    pub(crate) src_path: PathBuf,
-    /// Whether `cargo test` runs it by default.
-    #[serde(default)]
-    pub(crate) test: bool,
-}
-
 impl Workspace {
     /// Loads the workspace with `cargo metadata`.
     pub(crate) fn load() -> Result<Self, String> {
@@ -88,13 +59,19 @@ impl Workspace {
 
     /// Loads the workspace in this directory, such as that of an earlier commit.
     pub(crate) fn load_from(root: &Path) -> Result<Self, String> {
-        let mut command = shell::cargo();
-        command.args(["metadata", "--format-version", "1", "--no-deps"]).current_dir(root);
-        let (status, json) = shell::stdout(command)?;
-        if !status.success() {
-            return Err("cargo metadata failed".to_owned());
-        }
-        serde_json::from_str(&json).map_err(|error| format!("cargo metadata: {error}"))
+        let metadata = MetadataCommand::new().current_dir(root).no_deps().exec();
+        let metadata = metadata.map_err(|error| error.to_string())?;
+        let default_members = metadata.workspace_default_packages();
+        Ok(Self {
+            default_members: default_members.iter().map(|it| it.name.to_string()).collect(),
+            root: metadata.workspace_root.into(),
+            target_directory: metadata.target_directory.into(),
+            packages: metadata.packages.into_iter().map(Package::from).collect(),
+            times: 1,
+            is_incremental: false,
+            enforces_lints: false,
+            scope: Scope::All,
+        })
     }
 
     /// Returns a Cargo command that runs in the workspace root.
@@ -187,10 +164,7 @@ impl Workspace {
 
     /// Whether plain Cargo commands select this package.
     pub(crate) fn is_default_member(&self, package: &Package) -> bool {
-        // An ID is the URL of the package's directory, `#` and its version.
-        let suffix = format!("/{}", package.name);
-        let mut urls = self.workspace_default_members.iter().filter_map(|id| id.split('#').next());
-        urls.any(|url| url.ends_with(&suffix))
+        self.default_members.contains(&package.name)
     }
 
     /// The library packages in `crates`, which users can depend on.
@@ -215,12 +189,12 @@ impl Package {
 
     /// Whether it has a test binary of this name.
     pub(crate) fn has_test(&self, name: &str) -> bool {
-        self.targets.iter().any(|target| target.kind == ["test"] && target.name == name)
+        self.targets.iter().any(|target| target.is_test() && target.name == name)
     }
 
     /// Whether users pick it as a dependency: it is neither a program nor described as internal.
     pub(crate) fn is_public_library(&self) -> bool {
-        let is_program = self.targets.iter().any(|target| target.kind == ["bin"]);
+        let is_program = self.targets.iter().any(Target::is_bin);
         self.library().is_some() && !is_program && !self.is_internal()
     }
 
@@ -230,8 +204,22 @@ impl Package {
 
     /// The source file of its library.
     pub(crate) fn library(&self) -> Option<&Path> {
-        let library = self.targets.iter().find(|target| target.kind.iter().any(|k| k == "lib"))?;
-        Some(&library.src_path)
+        let library = self.targets.iter().find(|target| target.is_lib())?;
+        Some(library.src_path.as_std_path())
+    }
+}
+
+impl From<cargo_metadata::Package> for Package {
+    fn from(package: cargo_metadata::Package) -> Self {
+        Self {
+            name: package.name.into_inner(),
+            description: package.description,
+            manifest_path: package.manifest_path.into(),
+            dependencies: package.dependencies,
+            features: package.features,
+            targets: package.targets,
+            publish: package.publish,
+        }
     }
 }
 

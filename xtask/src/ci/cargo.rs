@@ -16,6 +16,7 @@ use std::{env, thread};
 
 use crate::findings::{Findings, TestCounts};
 use crate::scope::Scope;
+use crate::shell::Priority;
 use crate::workspace::{BENCHES, Package, Workspace, read};
 use crate::{mutants, shell};
 
@@ -37,7 +38,7 @@ pub(super) fn all_targets(workspace: &Workspace) -> Vec<Vec<String>> {
 /// Arguments that select the test binaries of these packages that have `test = false`.
 pub(super) fn skipped_tests<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<String> {
     let targets = packages.flat_map(|package| &package.targets);
-    let skipped = targets.filter(|target| target.kind == ["test"] && !target.test);
+    let skipped = targets.filter(|target| target.is_test() && !target.test);
     let names: BTreeSet<&String> = skipped.map(|target| &target.name).collect();
     names.into_iter().map(|name| format!("--test={name}")).collect()
 }
@@ -185,7 +186,7 @@ pub(super) fn baseline(workspace: &Workspace) -> Findings {
 pub(super) fn long_tests(workspace: &Workspace) -> Findings {
     let command = Runner::find(workspace).command(workspace, Some("long"), &long(workspace));
     // Long tests run alongside real servers, whose clients would otherwise time out.
-    run_tests(shell::low_priority(command), &[REDIS_SERVER])
+    run_tests_at(Priority::Low, command, &[REDIS_SERVER])
 }
 
 fn long(workspace: &Workspace) -> Vec<String> {
@@ -244,6 +245,10 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
 
 /// Runs tests, and reads their counts and the tools that they found from the output.
 pub(super) fn run_tests(command: Command, tools: &[Tool]) -> Findings {
+    run_tests_at(Priority::Normal, command, tools)
+}
+
+fn run_tests_at(priority: Priority, command: Command, tools: &[Tool]) -> Findings {
     let line = shell::line(&command);
     let evaluate = |run: shell::Run| {
         let mut findings = Findings {
@@ -257,7 +262,7 @@ pub(super) fn run_tests(command: Command, tools: &[Tool]) -> Findings {
         }
         findings
     };
-    shell::run(command, None).map(evaluate).into()
+    shell::run_at(priority, command, None).map(evaluate).into()
 }
 
 /// The distinct tools that tests reported with a line `tool absent: …`.

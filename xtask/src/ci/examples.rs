@@ -67,7 +67,7 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
 fn examples<'a>(packages: impl Iterator<Item = &'a Package>) -> Vec<Example<'a>> {
     let mut examples = Vec::new();
     for package in packages {
-        let targets = package.targets.iter().filter(|target| target.kind == ["example"]);
+        let targets = package.targets.iter().filter(|target| target.is_example());
         examples.extend(targets.map(|target| (package.name.as_str(), target.name.as_str())));
     }
     examples

@@ -9,7 +9,7 @@ use super::cargo::{all_targets, with, with_huge_pages};
 use crate::findings::Findings;
 use crate::lints::Lints;
 use crate::scope::Scope;
-use crate::shell;
+use crate::shell::{self, Priority};
 use crate::workspace::Workspace;
 
 /// Naming an example makes Cargo resolve the features of dev-dependencies too. All features are
@@ -70,12 +70,12 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     }
 
     let lints = Lints::of_clippy(workspace);
-    let commands = selections.iter().map(|selection| {
+    let outcomes = selections.iter().map(|selection| {
         let mut command = with_huge_pages(workspace.cargo(&["clippy", "--quiet", "--keep-going"]));
         command.args(selection).arg("--").args(lints.flags());
-        shell::low_priority(command)
+        shell::check_at(Priority::Low, command)
     });
-    findings(lints, commands.map(shell::check))
+    findings(lints, outcomes)
 }
 
 pub(super) fn docs(workspace: &Workspace) -> Findings {

@@ -14,8 +14,8 @@ use super::{defaults, standalone};
 use crate::findings::Findings;
 use crate::lints::Lints;
 use crate::scope::Scope;
-use crate::shell;
 use crate::workspace::{BENCHES, EXAMPLES, Workspace, read, write};
+use crate::{markdown, shell};
 
 const WINDOWS: &str = "x86_64-pc-windows-msvc";
 const MACOS: &str = "aarch64-apple-darwin";
@@ -230,7 +230,7 @@ pub(super) fn poll_selector(workspace: &Workspace) -> Findings {
 fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
     let service = workspace.require("service")?;
     let readme = read(&service.dir().join("README.md"))?;
-    let example = readme.split_once("```rust\n").and_then(|(_, rest)| rest.split("```").next());
+    let example = markdown::first_example(&readme);
     let example = example.ok_or("the README of `service` has no example")?;
 
     let directory = workspace.scratch().join("poll-selector");

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use textwrap::{Options, WordSplitter};
+
 use crate::findings::{Findings, TestCounts};
 use crate::lints::ENFORCED_RUST;
 use crate::table::{seconds, thousands};
@@ -94,16 +96,13 @@ fn counted(count: u64, noun: &str) -> String {
 
 /// Word-wraps `text`. The first line begins with `head`, and the others are indented to match.
 fn wrap(head: &str, text: &str) -> String {
-    let mut lines = String::new();
-    let mut line = head.to_owned();
-    for word in text.split_whitespace() {
-        if line.len() + word.len() > COLUMNS_MAX && line.len() > head.len() {
-            lines.extend([line.trim_end(), "\n"]);
-            line = " ".repeat(head.len());
-        }
-        line.extend([word, " "]);
-    }
-    lines + line.trim_end() + "\n"
+    // Options such as `--minutes-max` and long paths stay whole.
+    let options = Options::new(COLUMNS_MAX - head.len())
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let separator = format!("\n{}", " ".repeat(head.len()));
+    let lines = head.to_owned() + &textwrap::wrap(text, options).join(&separator);
+    format!("{}\n", lines.trim_end())
 }
 
 #[cfg(test)]

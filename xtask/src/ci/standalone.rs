@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::findings::Findings;
-use crate::shell;
+use crate::shell::{self, Priority};
 use crate::workspace::{Package, Workspace, read, write};
 
 /// The page with the table of build costs.
@@ -49,7 +49,7 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
 
 /// The target directory for checks of temporary packages. Cargo locks a target directory, and tests
 /// compile at the same time.
-pub(crate) fn check_target_dir(workspace: &Workspace) -> PathBuf {
+fn check_target_dir(workspace: &Workspace) -> PathBuf {
     workspace.scratch().join("checked")
 }
 
@@ -142,7 +142,7 @@ pub(super) fn manifest(name: &str, library: &str, package: &Package) -> String {
     )
 }
 
-pub(super) fn crate_name(package: &Package) -> String {
+fn crate_name(package: &Package) -> String {
     package.name.replace('-', "_")
 }
 
@@ -176,18 +176,18 @@ pub(crate) fn cargo(manifest: &Path, target: &Path, arguments: &[&str]) -> Resul
         command.args(arguments).args(more).arg("--manifest-path").arg(manifest);
         command.env("CARGO_TARGET_DIR", target);
         command.current_dir(manifest.parent().unwrap_or(manifest));
-        // Lower the priority, because tests of real servers run at the same time.
-        shell::low_priority(command)
+        command
     };
 
-    let run = shell::run(command(&["--offline"]), None)?;
+    // Lower the priority, because tests of real servers run at the same time.
+    let run = shell::run_at(Priority::Low, command(&["--offline"]), None)?;
     if run.succeeded() {
         return Ok(());
     }
     if !run.output.contains("--offline") && !run.output.contains("offline") {
         return Err(shell::tail(&run.output, 60));
     }
-    shell::check(command(&[])).map(drop)
+    shell::check_at(Priority::Low, command(&[])).map(drop)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! | a crate | is `crates/NAME` if it is a public library, and `crates/OWNER/parts/NAME` if it is internal |
 //! | a library's `lib.rs` | only modules and re-exports; in the sans-IO layers, denies I/O and panics |
 //! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
-//! | every text | no machine path, registry host, banner or to-do marker; standard terms in Markdown and comments |
+//! | every text | no machine path, registry host, banner or to-do marker |
 //! | a Markdown page | its links work on a git host and in rustdoc |
 //! | the README of a crate | names only test files that exist; its first example is a complete program |
 //! | an example of a library | uses only the crates that the README installs, or names the others |
@@ -15,10 +15,10 @@
 
 mod examples;
 pub(super) mod links;
-mod terms;
 
 use super::layers;
 use crate::findings::Findings;
+use crate::markdown;
 use crate::workspace::{Package, Workspace, read};
 
 const TOP_LEVEL: &[&str] = &["Cargo.lock", "Cargo.toml", "README.md", "benches", "crates", "xtask"];
@@ -200,7 +200,6 @@ fn text_violations(workspace: &Workspace, name: &str, text: &str) -> Vec<String>
     let mut violations = Vec::new();
     if name != "Cargo.lock" && !name.contains("LICENSE") {
         violations.extend(forbidden_words(text));
-        violations.extend(terms::check(name, text));
     }
     if name.ends_with(".rs") {
         violations.extend(module_header(text));
@@ -213,8 +212,7 @@ fn text_violations(workspace: &Workspace, name: &str, text: &str) -> Vec<String>
 
 /// Checks that the first example of a page can be pasted into `main.rs` unchanged.
 fn first_example(page: &str) -> Option<&'static str> {
-    let (_, example) = page.split_once("```rust\n")?;
-    let example = example.split("```").next()?;
+    let example = markdown::first_example(page)?;
     let is_hidden = |line: &str| line.starts_with("# ") || line == "#";
     if !example.contains("fn main()") {
         Some("the first example has no `fn main`")

@@ -1,17 +1,6 @@
 //! The Rust code blocks of Markdown pages and documentation comments, as rustdoc reads them.
 
-use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
-
-/// The attributes that mark a code block as Rust. So does the absence of attributes.
-const RUST_ATTRIBUTES: [&str; 7] = [
-    "compile_fail",
-    "ignore",
-    "no_run",
-    "rust",
-    "should_panic",
-    "standalone_crate",
-    "test_harness",
-];
+use crate::markdown::{self, CodeBlock};
 
 /// A Rust code block.
 #[derive(Debug)]
@@ -73,56 +62,23 @@ impl Block {
 
 /// The Rust blocks of a Markdown page.
 pub(super) fn of_page(page: &str) -> Vec<Block> {
-    let mut blocks = Vec::new();
-    let mut events = Parser::new(page).into_offset_iter();
-    while let Some((event, range)) = events.next() {
-        let attributes = match event {
-            Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info))) => attributes(&info),
-            Event::Start(Tag::CodeBlock(CodeBlockKind::Indented)) => Vec::new(),
-            _ => continue,
-        };
-        if !is_rust(&attributes) {
-            continue;
-        }
-
-        let mut text = String::new();
-        for (event, _) in events.by_ref() {
-            match event {
-                Event::Text(part) => text.push_str(&part),
-                Event::End(TagEnd::CodeBlock) => break,
-                _ => {}
-            }
-        }
-        let line = page[..range.start].matches('\n').count() + 1;
-        let code = text.lines().map(|line| unhide(line) + "\n").collect();
-        blocks.push(Block { line, attributes, code });
-    }
-    blocks
+    let blocks = markdown::code_blocks(page).into_iter().filter(CodeBlock::is_rust);
+    let unhidden = blocks.map(|CodeBlock { line, attributes, code }| {
+        let code = code.lines().map(|line| unhide(line) + "\n").collect();
+        Block { line, attributes, code }
+    });
+    unhidden.collect()
 }
 
 /// The Rust blocks in the documentation comments of a source file.
 pub(super) fn of_source(source: &str) -> Vec<Block> {
-    // Other lines become empty, to keep the line numbers.
-    let lines = source.lines().map(|line| {
-        let line = line.trim_start();
-        let text = line.strip_prefix("///").or_else(|| line.strip_prefix("//!")).unwrap_or("");
-        text.strip_prefix(' ').unwrap_or(text)
-    });
-    of_page(&lines.collect::<Vec<_>>().join("\n"))
+    of_page(&markdown::doc_comments(source))
 }
 
 /// The programs of a page that must succeed, with the lines of their opening fences.
 pub(crate) fn readme_programs(page: &str) -> Vec<(usize, String)> {
     let blocks = of_page(page).into_iter().filter(|it| it.expect() == Some(Expect::Success));
     blocks.map(|block| (block.line, block.program())).collect()
-}
-
-fn attributes(info: &str) -> Vec<String> {
-    info.split([',', ' ']).filter(|it| !it.is_empty()).map(str::to_owned).collect()
-}
-
-fn is_rust(attributes: &[String]) -> bool {
-    attributes.is_empty() || attributes.iter().any(|it| RUST_ATTRIBUTES.contains(&it.as_str()))
 }
 
 /// Rustdoc compiles a line that begins with `# `, but does not show it. `##` escapes a `#`.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use serde::Deserialize;
 
-use crate::ci::anchors;
+use crate::markdown::anchors;
 
 pub(super) const LIST: &str = "xtask/src/compat/breaks.toml";
 pub(super) const CHANGELOG: &str = "crates/CHANGELOG.md";

@@ -85,7 +85,7 @@ fn documented(release: &Release) -> Result<BTreeMap<String, &str>, String> {
         let mut targets = release.owner(page).into_iter().flat_map(|package| &package.targets);
         let fields = if page.ends_with("/monitoring.md") {
             Fields::Everywhere
-        } else if targets.any(|target| target.kind == ["bin"]) {
+        } else if targets.any(|target| target.is_bin()) {
             Fields::InTheirSections
         } else {
             Fields::Nowhere

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use cargo_metadata::DependencyKind;
+
 use super::blocks::{self, Block, Expect};
 use super::breaks::CHANGELOG;
 use super::hidden::Hidden;
@@ -144,7 +146,7 @@ impl Release {
         let packages = &self.workspace.packages;
         let stable = packages.iter().filter(|package| self.is_stable(package));
         let mut targets: Vec<_> =
-            stable.flat_map(|it| &it.targets).filter(|it| it.kind == ["example"]).collect();
+            stable.flat_map(|it| &it.targets).filter(|it| it.is_example()).collect();
         for name in QUOTED {
             let binary = packages.iter().flat_map(|it| &it.targets).find(|it| it.name == name);
             targets.push(binary.ok_or_else(|| format!("the release has no binary {name}"))?);
@@ -154,8 +156,8 @@ impl Release {
             let path = target.src_path.strip_prefix(&self.workspace.root);
             let is_run = !NOT_RUN.contains(&target.name.as_str());
             Program {
-                key: path.unwrap_or(&target.src_path).to_string_lossy().replace('\\', "/"),
-                source: Source::Example(target.src_path.clone()),
+                key: path.unwrap_or(&target.src_path).as_str().replace('\\', "/"),
+                source: Source::Example(target.src_path.clone().into()),
                 expect: if is_run { Expect::Success } else { Expect::Compiles },
             }
         });
@@ -166,7 +168,8 @@ impl Release {
     /// that of others.
     fn is_stable(&self, package: &Package) -> bool {
         let public = self.workspace.libraries().filter(|it| it.is_public_library());
-        let mut parts = public.flat_map(|it| &it.dependencies).filter(|it| it.kind.is_none());
+        let mut parts =
+            public.flat_map(|it| &it.dependencies).filter(|it| it.kind == DependencyKind::Normal);
         package.library().is_none()
             || package.is_public_library()
             || parts.any(|part| part.name == package.name)

@@ -5,51 +5,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use cargo_metadata::{DependencyKind, MetadataCommand, PackageId, Resolve};
 
-use crate::shell;
 use crate::workspace::Workspace;
-
-/// The output of `cargo metadata` about all packages and their dependencies.
-#[derive(Debug, Deserialize)]
-struct Metadata {
-    packages: Vec<LinkedPackage>,
-    resolve: Resolve,
-}
-
-#[derive(Debug, Deserialize)]
-struct LinkedPackage {
-    id: String,
-    name: String,
-    version: String,
-    license: Option<String>,
-    /// Absent for a member of the workspace.
-    source: Option<String>,
-    manifest_path: PathBuf,
-}
-
-#[derive(Debug, Deserialize)]
-struct Resolve {
-    nodes: Vec<Node>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Node {
-    id: String,
-    deps: Vec<Dependency>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Dependency {
-    pkg: String,
-    dep_kinds: Vec<Kind>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Kind {
-    /// Absent for a dependency that is linked.
-    kind: Option<String>,
-}
 
 /// Returns the text of `LICENSES.txt`. A crate without a licence file is listed with its licence's
 /// name.
@@ -58,24 +16,20 @@ struct Kind {
 /// downloaded.
 pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> {
     // Not `--offline`: this also reads the dev-dependencies, which a build does not download.
-    let mut command = workspace.cargo(&["metadata", "--format-version", "1"]);
-    command.args(["--filter-platform", host]);
-    command.arg("--manifest-path");
-    command.arg(&workspace.require("concord")?.manifest_path);
-    let (status, json) = shell::stdout(command)?;
-    if !status.success() {
-        return Err(format!("`cargo metadata` exited with {status}"));
-    }
-    let metadata: Metadata =
-        serde_json::from_str(&json).map_err(|error| format!("cargo metadata: {error}"))?;
-    let linked = reachable(&metadata, "concord")?;
+    let metadata = MetadataCommand::new()
+        .manifest_path(&workspace.require("concord")?.manifest_path)
+        .current_dir(&workspace.root)
+        .other_options([format!("--filter-platform={host}")])
+        .exec()
+        .map_err(|error| error.to_string())?;
+    let linked = reachable(metadata.resolve.as_ref().ok_or("cargo metadata has no graph")?)?;
 
     let mut texts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let third_party = metadata.packages.iter().filter(|package| package.source.is_some());
-    for package in third_party.filter(|package| linked.contains(package.id.as_str())) {
+    for package in third_party.filter(|package| linked.contains(&package.id)) {
         let license = package.license.as_deref().unwrap_or("see its sources");
         let name = format!("{} {} ({license})", package.name, package.version);
-        let dir = package.manifest_path.parent().unwrap_or(Path::new("."));
+        let dir = package.manifest_path.as_std_path().parent().unwrap_or(Path::new("."));
         texts.entry(notices(dir)?).or_default().push(name);
     }
 
@@ -87,18 +41,14 @@ pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> 
     Ok(all)
 }
 
-/// The packages that are linked into `root`, itself included.
-fn reachable<'a>(metadata: &'a Metadata, root: &str) -> Result<BTreeSet<&'a str>, String> {
-    let start = metadata.packages.iter().find(|package| package.name == root);
-    let start = start.ok_or_else(|| format!("there is no package {root}"))?;
-    let nodes: BTreeMap<&str, &Node> =
-        metadata.resolve.nodes.iter().map(|node| (node.id.as_str(), node)).collect();
-
-    let mut reachable = BTreeSet::from([start.id.as_str()]);
-    let mut pending = vec![start.id.as_str()];
+/// The packages that are linked into the root of the graph, itself included.
+fn reachable(graph: &Resolve) -> Result<BTreeSet<&PackageId>, String> {
+    let root = graph.root.as_ref().ok_or("cargo metadata has no root package")?;
+    let mut reachable = BTreeSet::from([root]);
+    let mut pending = vec![root];
     while let Some(id) = pending.pop() {
-        for dependency in nodes.get(id).into_iter().flat_map(|node| &node.deps) {
-            let is_linked = dependency.dep_kinds.iter().any(|kind| kind.kind.is_none());
+        for dependency in &graph[id].deps {
+            let is_linked = dependency.dep_kinds.iter().any(|it| it.kind == DependencyKind::Normal);
             if is_linked && reachable.insert(&dependency.pkg) {
                 pending.push(&dependency.pkg);
             }
@@ -139,15 +89,16 @@ mod tests {
 
     #[test]
     fn dev_dependencies_are_excluded() {
-        let json = r#"{"packages": [
-            {"id": "a", "name": "concord", "version": "1", "manifest_path": "a"},
-            {"id": "b", "name": "linked", "version": "1", "manifest_path": "b", "source": "s"},
-            {"id": "c", "name": "tests-only", "version": "1", "manifest_path": "c", "source": "s"}],
-            "resolve": {"nodes": [{"id": "a", "deps": [
-                {"pkg": "b", "dep_kinds": [{"kind": null}]},
-                {"pkg": "c", "dep_kinds": [{"kind": "dev"}]}]}]}}"#;
-        let metadata: Metadata = serde_json::from_str(json).expect("metadata");
-        assert_eq!(reachable(&metadata, "concord"), Ok(BTreeSet::from(["a", "b"])));
-        assert!(reachable(&metadata, "absent").is_err());
+        let json = r#"{"root": "a", "nodes": [
+            {"id": "a", "dependencies": ["b", "c"], "deps": [
+                {"name": "linked", "pkg": "b", "dep_kinds": [{"kind": null}]},
+                {"name": "tests_only", "pkg": "c", "dep_kinds": [{"kind": "dev"}]}]},
+            {"id": "b", "dependencies": []}]}"#;
+        let mut graph: Resolve = serde_json::from_str(json).unwrap();
+        let ids: Vec<_> = reachable(&graph).unwrap().iter().map(ToString::to_string).collect();
+        assert_eq!(ids, ["a", "b"]);
+
+        graph.root = None;
+        assert!(reachable(&graph).is_err());
     }
 }

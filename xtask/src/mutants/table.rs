@@ -86,8 +86,7 @@ impl Test {
         }
 
         let targets = package.targets.iter();
-        let programs: Vec<_> =
-            targets.filter(|target| target.kind.iter().any(|kind| kind == "test")).collect();
+        let programs: Vec<_> = targets.filter(|target| target.is_test()).collect();
         let is_program = |name: &str| programs.iter().any(|program| program.name == name);
         let named = path.split_once("::").filter(|(program, _)| is_program(program));
         let ordinary = programs.iter().filter(|program| program.test);
@@ -146,11 +145,11 @@ impl fmt::Display for ExpectedDetection {
 /// Creates a package with one target of `kind`, and the given test binaries.
 #[cfg(test)]
 pub(super) fn package(name: &str, kind: &str, programs: &[&str]) -> Package {
-    let target = |kind: &str, name: &str| crate::workspace::Target {
-        name: name.to_owned(),
-        kind: vec![kind.to_owned()],
-        src_path: "main.rs".into(),
-        test: PROGRAMS.iter().all(|(program, _)| *program != name),
+    let target = |kind: &str, name: &str| {
+        let test = PROGRAMS.iter().all(|(program, _)| *program != name);
+        let json =
+            serde_json::json!({"name": name, "kind": [kind], "src_path": "main.rs", "test": test});
+        serde_json::from_value(json).unwrap()
     };
     let programs = programs.iter().map(|program| target("test", program));
     Package {

@@ -1,7 +1,8 @@
 //! The Markdown pages of a package: its `cargo add` commands, links and pictures.
 
 use super::prefixed;
-use crate::ci::{local_links, resolve};
+use crate::ci::resolve;
+use crate::markdown::{Link, local_links};
 
 /// A repository on a host with the URL layout of GitHub and GitLab.
 pub(super) struct Repository {
@@ -49,8 +50,8 @@ impl Repository {
     /// Makes the links of the page at the path `name` absolute.
     pub(super) fn with_absolute_links(&self, name: &str, page: &str) -> String {
         let mut lines: Vec<String> = page.lines().map(|line| format!("{line}\n")).collect();
-        for (number, target) in local_links(page).into_iter().filter(|(_, it)| !it.starts_with('#'))
-        {
+        let links = local_links(page).into_iter().filter(|link| !link.target.starts_with('#'));
+        for Link { line: number, target, .. } in links {
             let is_picture = [".svg", ".png"].iter().any(|extension| target.ends_with(extension));
             let view = if is_picture { "raw" } else { "blob" };
             let url = format!("{}/{view}/{}/{}", self.url, self.commit, resolve(name, &target));
@@ -72,11 +73,11 @@ mod tests {
         let url = parse_url("https://example.com/r.git/").unwrap();
         let repository = Repository { url, commit: "c1".to_owned() };
         let unchanged = "[top](#top)\n```rust\ncalls[0](x);\n```\n";
-        let page = format!("{unchanged}[`kv`](../kv/README.md#use)\n[plot]: docs/a.svg\n");
+        let page = format!("{unchanged}[`kv`](../kv/README.md#use)\n\n[plot]: docs/a.svg\n");
         assert_eq!(
             repository.with_absolute_links("crates/crdt/README.md", &page),
             format!(
-                "{unchanged}[`kv`](https://example.com/r/blob/c1/crates/kv/README.md#use)\n\
+                "{unchanged}[`kv`](https://example.com/r/blob/c1/crates/kv/README.md#use)\n\n\
                  [plot]: https://example.com/r/raw/c1/crates/crdt/docs/a.svg\n"
             )
         );

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 
 use super::links::Texts;
+use crate::markdown::{self, CodeBlock};
 use crate::workspace::{Package, Workspace};
 
 /// The libraries that users depend on directly.
@@ -30,15 +31,11 @@ const LIBRARIES: &[&str] = &[
 /// The crates follow on the same line, in backticks, and before any features.
 const DECLARATION: &str = "Also needs";
 
-/// The attributes that mark a code block as Rust.
-const RUST_ATTRIBUTES: &[&str] =
-    &["", "compile_fail", "no_run", "rust", "should_panic", "test_harness"];
-
 /// A Rust code block, or a file of an example program.
-struct Example<'a> {
+struct Example {
     /// One-based.
     first_line: usize,
-    lines: Vec<&'a str>,
+    code: String,
 }
 
 pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
@@ -121,46 +118,28 @@ fn violations(path: &str, text: &str, uninstalled: &BTreeSet<&str>) -> Vec<Strin
     violations
 }
 
-fn examples<'a>(path: &str, text: &'a str) -> Vec<Example<'a>> {
+fn examples(path: &str, text: &str) -> Vec<Example> {
     if path.ends_with(".md") {
-        code_blocks(text.lines())
+        rust_blocks(text)
     } else if !path.ends_with(".rs") {
         Vec::new()
     } else if path.starts_with("examples/") {
-        vec![Example { first_line: 1, lines: text.lines().collect() }]
+        vec![Example { first_line: 1, code: text.to_owned() }]
     } else {
-        code_blocks(text.lines().map(doc_comment))
+        rust_blocks(&markdown::doc_comments(text))
     }
 }
 
-/// The text of a documentation comment. Other lines become empty, to keep the line numbers.
-fn doc_comment(line: &str) -> &str {
-    let line = line.trim_start();
-    line.strip_prefix("///").or_else(|| line.strip_prefix("//!")).unwrap_or_default()
+fn rust_blocks(page: &str) -> Vec<Example> {
+    let blocks = markdown::code_blocks(page).into_iter().filter(CodeBlock::is_rust);
+    blocks.map(|block| Example { first_line: block.line, code: block.code }).collect()
 }
 
-fn code_blocks<'a>(markdown: impl Iterator<Item = &'a str>) -> Vec<Example<'a>> {
-    let mut blocks = Vec::new();
-    let mut rest = markdown.map(str::trim_start).enumerate();
-    while let Some((index, line)) = rest.next() {
-        let Some(attributes) = line.strip_prefix("```") else {
-            continue;
-        };
-
-        let body = rest.by_ref().map(|(_, line)| line);
-        let lines = body.take_while(|line| !line.starts_with("```")).collect();
-        if attributes.split([',', ' ']).any(|attribute| RUST_ATTRIBUTES.contains(&attribute)) {
-            blocks.push(Example { first_line: index + 1, lines });
-        }
-    }
-    blocks
-}
-
-impl<'a> Example<'a> {
+impl Example {
     /// The first segments of all paths, which are the only places for a crate's name.
-    fn path_roots(&self) -> BTreeSet<&'a str> {
+    fn path_roots(&self) -> BTreeSet<&str> {
         let is_separator = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
-        let code = self.lines.iter().flat_map(|line| code_fragments(line));
+        let code = self.code.lines().flat_map(code_fragments);
 
         let mut roots = BTreeSet::new();
         // In `use a::{b::C};`, the paths within the braces continue `a`.
@@ -183,13 +162,13 @@ impl<'a> Example<'a> {
     }
 
     fn declares(&self, name: &str) -> bool {
-        let declarations = self.lines.iter().filter_map(|line| line.split_once(DECLARATION));
+        let declarations = self.code.lines().filter_map(|line| line.split_once(DECLARATION));
         let mut crates = declarations.filter_map(|(_, needs)| needs.split("feature").next());
         crates.any(|crates| crates.contains(&format!("`{name}`")))
     }
 
     fn has_hidden_lines(&self) -> bool {
-        self.lines.iter().any(|line| line.starts_with("# ") || *line == "#")
+        self.code.lines().map(str::trim_start).any(|line| line.starts_with("# ") || line == "#")
     }
 }
 

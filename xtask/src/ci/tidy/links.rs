@@ -6,26 +6,17 @@
 
 use std::collections::BTreeMap;
 
-use super::terms::prose;
+use crate::markdown::{Link, anchors, local_links};
 use crate::workspace::Workspace;
 
 /// The text of each file by its path from the root. Binary files are empty.
 pub(super) type Texts = BTreeMap<String, String>;
 
-/// A link whose target is a file of the repository, or a heading.
-struct Link<'a> {
-    line: usize,
-    /// `None` for an inline link.
-    label: Option<&'a str>,
-    target: &'a str,
-}
-
 pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
     let mut failures = Vec::new();
     for (name, text) in texts.iter().filter(|(name, _)| name.ends_with(".md")) {
         let includers = includers(workspace, name, texts);
-        let lines: Vec<_> = prose(text.lines().enumerate()).collect();
-        for link in lines.iter().flat_map(|(line, text)| links(*line, text)) {
+        for link in local_links(text) {
             let in_rustdoc = || includers.iter().find_map(|it| in_rustdoc(&link, it, texts));
             if let Some(failure) = on_git_host(&link, name, texts).or_else(in_rustdoc) {
                 failures.push(format!("{name}: line {}: {} {failure}", link.line, link.target));
@@ -35,24 +26,8 @@ pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
     failures
 }
 
-/// The line number and the target of each link to a file of the repository, or to a heading.
-pub(crate) fn local_links(page: &str) -> Vec<(usize, String)> {
-    let lines: Vec<_> = prose(page.lines().enumerate()).collect();
-    let all = lines.iter().flat_map(|(line, text)| links(*line, text));
-    all.map(|link| (link.line, link.target.to_owned())).collect()
-}
-
-fn links(line: usize, text: &str) -> Vec<Link<'_>> {
-    let definition = text.strip_prefix('[').and_then(|rest| rest.split_once("]: "));
-    let definition = definition.map(|(label, target)| (Some(label), target.trim()));
-    let inline = text.split("](").skip(1).filter_map(|rest| Some((None, rest.split_once(')')?.0)));
-    let is_local = |(_, target): &(_, &str)| !target.contains("://");
-    let all = definition.into_iter().chain(inline).filter(is_local);
-    all.map(|(label, target)| Link { line, label, target }).collect()
-}
-
-fn on_git_host(link: &Link<'_>, page: &str, texts: &Texts) -> Option<&'static str> {
-    let (path, anchor) = link.target.split_once('#').unwrap_or((link.target, ""));
+fn on_git_host(link: &Link, page: &str, texts: &Texts) -> Option<&'static str> {
+    let (path, anchor) = link.target.split_once('#').unwrap_or((&link.target, ""));
     let path = if path.is_empty() { page.to_owned() } else { resolve(page, path) };
     let directory = if path.is_empty() { String::new() } else { format!("{path}/") };
     if !texts.contains_key(&path) && texts.keys().all(|name| !name.starts_with(&directory)) {
@@ -63,9 +38,9 @@ fn on_git_host(link: &Link<'_>, page: &str, texts: &Texts) -> Option<&'static st
     (!anchor.is_empty() && !has_anchor).then_some("has no such heading")
 }
 
-fn in_rustdoc(link: &Link<'_>, includer: &str, texts: &Texts) -> Option<&'static str> {
+fn in_rustdoc(link: &Link, includer: &str, texts: &Texts) -> Option<&'static str> {
     let defines = |name: &str| {
-        let text = link.label.zip(texts.get(name));
+        let text = link.label.as_ref().zip(texts.get(name));
         text.is_some_and(|(label, text)| text.contains(&format!("[{label}]: ")))
     };
     let is_overridden = defines(includer)
@@ -104,16 +79,6 @@ pub(crate) fn resolve(file: &str, relative: &str) -> String {
         }
     }
     parts.join("/")
-}
-
-/// The anchors that a git host gives to the headings of a page.
-pub(crate) fn anchors(page: &str) -> impl Iterator<Item = String> {
-    let headings = page.lines().filter(|line| line.starts_with('#'));
-    headings.map(|line| {
-        let title = line.trim_start_matches('#').trim().to_lowercase();
-        let kept = title.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
-        kept.map(|c| if c == ' ' { '-' } else { c }).collect()
-    })
 }
 
 #[cfg(test)]
