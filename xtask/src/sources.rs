@@ -3,14 +3,21 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
-use std::{fs, io};
 
 use crate::shell;
 
-/// All files below `root` that are not ignored, as sorted relative paths with `/`.
+/// All files below `root` that git does not ignore, as sorted relative paths with `/`.
 pub(crate) fn list(root: &Path) -> Result<Vec<String>, String> {
-    let names = if has_git(root) { from_git(root)? } else { from_disk(root)? };
-    Ok(names.into_iter().collect())
+    if root.join(".git").exists() {
+        return ls_files(root, &root.join(".git"));
+    }
+
+    // An archive has no repository, so git reads its `.gitignore` files through an empty one.
+    let empty = tempfile::tempdir().map_err(|error| format!("a temporary directory: {error}"))?;
+    let mut init = Command::new("git");
+    init.args(["--git-dir=.", "init", "--bare"]).current_dir(&empty).env_remove("GIT_WORK_TREE");
+    shell::check(init)?;
+    ls_files(root, empty.path())
 }
 
 /// Whether `root` is a working copy, and git is installed. In an archive that was unpacked inside
@@ -21,59 +28,29 @@ pub(crate) fn has_git(root: &Path) -> bool {
     root.join(".git").exists() && shell::succeeds(version)
 }
 
-fn from_git(root: &Path) -> Result<BTreeSet<String>, String> {
+fn ls_files(root: &Path, repository: &Path) -> Result<Vec<String>, String> {
     let mut command = Command::new("git");
+    command.arg("--git-dir").arg(repository).arg("--work-tree=.").current_dir(root);
     command.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);
-    command.current_dir(root);
-    let (status, names) = shell::stdout(command)?;
+    let (status, output) = shell::stdout(command)?;
     if !status.success() {
         return Err("git ls-files failed".to_owned());
     }
 
+    // Cargo tags its target directories, whatever their names.
+    let mut names: BTreeSet<&str> = output.split_terminator('\0').collect();
+    let targets: Vec<&str> =
+        names.iter().filter_map(|it| it.strip_suffix("/CACHEDIR.TAG")).collect();
+    names.retain(|name| !targets.iter().any(|target| Path::new(name).starts_with(target)));
+
     // The index still has a file whose deletion is not staged.
-    let names = names.split_terminator('\0').filter(|name| root.join(name).is_file());
-    Ok(names.map(str::to_owned).collect())
-}
-
-fn from_disk(root: &Path) -> Result<BTreeSet<String>, String> {
-    let mut files = BTreeSet::new();
-    let mut prefixes = vec![String::new()];
-    while let Some(prefix) = prefixes.pop() {
-        let directory = root.join(&prefix);
-        // Cargo tags its target directories, whatever their names.
-        if directory.join("CACHEDIR.TAG").exists() {
-            continue;
-        }
-
-        let failed = |error: io::Error| format!("{}: {error}", directory.display());
-        let patterns = fs::read_to_string(directory.join(".gitignore")).unwrap_or_default();
-        for entry in fs::read_dir(&directory).map_err(failed)? {
-            let entry = entry.map_err(failed)?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name == ".git" || patterns.lines().any(|pattern| matches(pattern, &name)) {
-                continue;
-            }
-
-            // `file_type` does not follow symbolic links, so there are no cycles.
-            if entry.file_type().map_err(failed)?.is_dir() {
-                prefixes.push(format!("{prefix}{name}/"));
-            } else if entry.path().is_file() {
-                files.insert(format!("{prefix}{name}"));
-            }
-        }
-    }
-    Ok(files)
-}
-
-/// Matches a file name against a `.gitignore` pattern. Supports only the syntax that this
-/// repository uses: the name of an entry in the same directory, which may begin with `*`.
-fn matches(pattern: &str, name: &str) -> bool {
-    let pattern = pattern.trim_matches('/');
-    pattern.strip_prefix('*').map_or(pattern == name, |suffix| name.ends_with(suffix))
+    Ok(names.into_iter().filter(|name| root.join(name).is_file()).map(str::to_owned).collect())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::workspace::{Workspace, write};
 
