@@ -48,7 +48,6 @@ use runtime::{Alarm, Error, Runtime, Tls};
 use transport::RequestId;
 
 use crate::{Endpoint, Event, Member, Node, NodeConfig, Request};
-pub use addresses::Naming;
 pub use event_loop::memory::{MemoryClient, MemoryServer};
 use event_loop::sockets::{SocketLoop, WAKER};
 use mailbox::{Mailbox, MailboxWriter};
@@ -64,7 +63,8 @@ pub struct ServerConfig {
     /// The configuration of the replicated node.
     pub node: NodeConfig,
     /// All members, including this one. With membership changes enabled, the log decides who is
-    /// a member. These addresses take precedence over those in the log.
+    /// a member. These addresses take precedence over those in the log. For host names, see
+    /// [`NodeConfig::naming`].
     pub members: Vec<Member>,
     /// The listener for clients.
     pub listener: TcpListener,
@@ -96,7 +96,7 @@ impl Server {
     ///
     /// Fails if the node cannot start, or the listener cannot be used.
     pub fn start(config: ServerConfig) -> Result<Self, Error> {
-        Self::start_with_names(config, None, Naming::default())
+        Self::launch(config, None)
     }
 
     /// Like [`start`](Self::start), but serves clients over TLS. Connections between nodes have
@@ -116,20 +116,10 @@ impl Server {
     ///
     /// See [`start`](Self::start).
     pub fn start_with_tls(config: ServerConfig, tls: Tls) -> Result<Self, Error> {
-        Self::start_with_names(config, Some(tls), Naming::default())
+        Self::launch(config, Some(tls))
     }
 
-    /// Like [`start`](Self::start) or [`start_with_tls`](Self::start_with_tls), for members with
-    /// host names.
-    ///
-    /// # Errors
-    ///
-    /// See [`start`](Self::start).
-    pub fn start_with_names(
-        config: ServerConfig,
-        tls: Option<Tls>,
-        mut naming: Naming,
-    ) -> Result<Self, Error> {
+    fn launch(config: ServerConfig, tls: Option<Tls>) -> Result<Self, Error> {
         let io = |error| Error::io("listen to clients")(error);
         let address = config.listener.local_addr().map_err(io)?;
         // Use the largest backlog: the clients of a failed node reconnect together, and a client
@@ -141,6 +131,7 @@ impl Server {
         let mailbox = Arc::new(Mailbox { alarm, ..Mailbox::default() });
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
 
+        let mut naming = config.node.3.clone();
         naming.complete(&config.members);
         let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
         let runtime = peers.fold(config.runtime, |runtime, peer| match peer.id() {
@@ -193,12 +184,8 @@ impl Server {
     }
 
     /// Sets the addresses of a member, as [`ServerConfig::members`] does at the start.
-    pub fn introduce(&self, member: Member) {
-        self.introduce_endpoint(member.into());
-    }
-
-    /// Like [`introduce`](Self::introduce), for addresses that may have a host name.
-    pub fn introduce_endpoint(&self, endpoint: Endpoint) {
+    pub fn introduce(&self, member: impl Into<Endpoint>) {
+        let endpoint = member.into();
         let introduced = self.mailbox.introduced.lock();
         addresses::put(&mut introduced.unwrap_or_else(PoisonError::into_inner), endpoint);
         let mailbox = self.mailbox.events.lock();

@@ -5,11 +5,30 @@ use std::time::Duration;
 use redis_commands::internal::{Layout, Memory, NEWEST};
 use transport::NodeId;
 
-use crate::Eviction;
+use crate::{Endpoint, Eviction};
 
 /// The configuration of a node.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct NodeConfig(pub(super) replica::Config<()>, pub(super) Memory, pub(super) Options);
+pub struct NodeConfig(
+    pub(super) replica::Config<()>,
+    pub(super) Memory,
+    pub(super) Options,
+    pub(crate) Naming,
+);
+
+/// Host names for the members of a cluster: see [`NodeConfig::naming`].
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Naming {
+    /// Addresses that replace those in `ServerConfig::members`. A name is resolved at each dial,
+    /// and the peer's certificate is verified for it.
+    pub endpoints: Vec<Endpoint>,
+    /// Whether host names are advertised to clients. Otherwise their IP addresses are.
+    pub shows_names: bool,
+    /// Whether the addresses in the log are ignored, because the program passes every member to
+    /// `Server::introduce`.
+    pub ignores_log: bool,
+}
 
 /// Options for simulations, and for programs that use a node without the server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -47,6 +66,7 @@ impl NodeConfig {
             replica::Config::new(raft, ()),
             Memory { bytes_max: 0, eviction: Eviction::None },
             Options::DEFAULT,
+            Naming { endpoints: Vec::new(), shows_names: false, ignores_log: false },
         )
     }
 
@@ -60,25 +80,25 @@ impl NodeConfig {
     /// unknown.
     #[must_use]
     pub fn request_timeout(self, timeout: Duration) -> Self {
-        Self(self.0.request_timeout(timeout), self.1, self.2)
+        Self(self.0.request_timeout(timeout), self.1, self.2, self.3)
     }
 
     /// Sets the number of log entries, and of their bytes, that triggers a snapshot.
     #[must_use]
     pub fn snapshots(self, entries: u64, bytes: usize) -> Self {
-        Self(self.0.snapshots(entries, bytes), self.1, self.2)
+        Self(self.0.snapshots(entries, bytes), self.1, self.2, self.3)
     }
 
     /// Sets the maximum number of open requests.
     #[must_use]
     pub fn requests_max(self, requests_max: usize) -> Self {
-        Self(self.0.requests_max(requests_max), self.1, self.2)
+        Self(self.0.requests_max(requests_max), self.1, self.2, self.3)
     }
 
     /// Sets [`replica::Config::window_bytes`]: how much is in flight before further requests wait.
     #[must_use]
     pub fn window_bytes(self, bytes: usize) -> Self {
-        Self(self.0.window_bytes(bytes), self.1, self.2)
+        Self(self.0.window_bytes(bytes), self.1, self.2, self.3)
     }
 
     #[cfg(feature = "server")]
@@ -98,7 +118,7 @@ impl NodeConfig {
     /// limit.
     #[must_use]
     pub fn memory_max(self, bytes: usize) -> Self {
-        Self(self.0, Memory { bytes_max: bytes, ..self.1 }, self.2)
+        Self(self.0, Memory { bytes_max: bytes, ..self.1 }, self.2, self.3)
     }
 
     /// Sets the eviction policy; by default nothing is evicted. `CONFIG SET maxmemory-policy`
@@ -113,7 +133,26 @@ impl NodeConfig {
     /// ```
     #[must_use]
     pub fn eviction(self, eviction: Eviction) -> Self {
-        Self(self.0, Memory { eviction, ..self.1 }, self.2)
+        Self(self.0, Memory { eviction, ..self.1 }, self.2, self.3)
+    }
+
+    /// Sets the host names under which the node's server dials and advertises the members. By
+    /// default it uses their IP addresses. A node without a server ignores this setting.
+    ///
+    /// ```
+    /// use redis_machine::{Endpoint, Naming, NodeConfig};
+    /// use transport::NodeId;
+    /// let mut naming = Naming::default();
+    /// naming.endpoints.extend(Endpoint::parse(NodeId(1), "store-1:6379@7379"));
+    /// naming.shows_names = true;
+    /// let raft = raft_core::Config::new(NodeId(1), [NodeId(1)])?;
+    /// let config = NodeConfig::new(raft).naming(naming);
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    #[must_use]
+    pub fn naming(mut self, naming: Naming) -> Self {
+        self.3 = naming;
+        self
     }
 
     /// Makes the node report every published message as [`Event::News`](crate::Event::News). The

@@ -20,24 +20,9 @@ use transport::NodeId;
 use super::mailbox::INSPECTION_MAX;
 use super::shared::Shared;
 use super::warning::Warning;
-use crate::node::ANNOUNCEMENT;
-use crate::{Endpoint, Member, Node, Request};
+use crate::{Endpoint, Member, Naming, Node, Request};
 
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Host names for the members of a [`Server`](crate::Server).
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Naming {
-    /// Addresses that replace those in [`ServerConfig::members`](crate::ServerConfig::members). A
-    /// name is resolved at each dial, and the peer's certificate is verified for it.
-    pub endpoints: Vec<Endpoint>,
-    /// Whether host names are advertised to clients. Otherwise their IP addresses are.
-    pub shows_names: bool,
-    /// Whether the addresses in the log are ignored, because the program
-    /// [introduces](crate::Server::introduce_endpoint) every member.
-    pub ignores_log: bool,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Addresses {
@@ -74,7 +59,7 @@ impl Addresses {
     }
 
     /// Stores an endpoint that the log records.
-    pub(super) fn log(&mut self, endpoint: Endpoint) {
+    fn log(&mut self, endpoint: Endpoint) {
         put(&mut self.logged, endpoint);
     }
 
@@ -95,11 +80,11 @@ impl Addresses {
 impl Shared {
     /// Updates the members from the log, and applies the addresses that the application has
     /// introduced.
-    pub(super) fn update_members(&mut self, ids: &[NodeId], joined: Vec<Member>) {
+    pub(super) fn update_members(&mut self, ids: &[NodeId], joined: Vec<Endpoint>) {
         if !ids.is_empty() {
             self.ids = ids.to_vec();
         }
-        joined.into_iter().for_each(|member| self.addresses.log(member.into()));
+        joined.into_iter().for_each(|endpoint| self.addresses.log(endpoint));
 
         let introduced = self.mailbox.introduced.lock();
         for endpoint in introduced.unwrap_or_else(PoisonError::into_inner).drain(..) {
@@ -161,9 +146,9 @@ impl Shared {
         let resolved = self.own();
         let is_named =
             self.addresses.naming.shows_names || resolved.peer_address.ip().is_unspecified();
-        let calls = if is_named { own.call() } else { Endpoint::from(resolved).call() };
+        let announced = if is_named { own.clone() } else { resolved.into() };
         // Ignore a failure: the announcement is repeated soon.
-        let _ = self.runtime.request(Request { id: ANNOUNCEMENT, calls, is_read: false });
+        let _ = self.runtime.request(Request::announcement(announced));
         self.record(own);
     }
 

@@ -10,7 +10,7 @@ use redis_commands::internal::Memory;
 use runtime::Tls;
 use transport::NodeId;
 
-use super::addresses::{Addresses, Naming};
+use super::addresses::Addresses;
 use super::channels::Channels;
 use super::command_stats::CommandStats;
 use super::counters::Rate;
@@ -20,9 +20,9 @@ use super::monitor::Monitor;
 use super::node_handle::NodeHandle;
 use super::slowlog::SlowLog;
 use super::warning::Warning;
-use crate::Member;
 use crate::node::Totals;
 use crate::phrases::OUT_OF_REACH;
+use crate::{Member, Naming};
 
 const CLIENTS_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// How long the list of unreachable members is cached.
@@ -195,7 +195,7 @@ impl Shared {
             let missing = ids.into_iter().filter(|&id| id != self.settings.id && !is_up(id));
 
             let names = missing.map(|id| match members.iter().find(|member| member.id == id) {
-                Some(member) if member.has_address() => {
+                Some(member) if member.peer_address.port() != 0 => {
                     format!("node {} at {}", id.0, self.display_address(member))
                 }
                 // The member list may have been edited.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redis_machine::{Calls, Event, Member, Message, Node, NodeConfig, Refusal, Request};
+use redis_machine::{Calls, Endpoint, Event, Member, Message, Node, NodeConfig, Refusal, Request};
 use transport::cluster::Cluster;
 use transport::network::Envelope;
 use transport::{FinalEvent, Input, NodeId, RequestId};
@@ -101,16 +101,25 @@ fn leader_crash_retries_read_but_not_write() {
 }
 
 #[test]
+fn announcement_may_have_host_name() {
+    let mut cluster = cluster();
+    let own = Endpoint::parse(IDS[2], "store-2:6379@7379").unwrap();
+    cluster.request(IDS[2], Request::announcement(own.clone())).unwrap();
+    cluster.settle().unwrap();
+    assert!(cluster.take_events(IDS[0]).contains(&Event::Address(own)));
+}
+
+#[test]
 fn node_announces_only_its_own_address() {
     let mut cluster = cluster();
     for (named, is_accepted) in [(IDS[2], true), (IDS[0], false)] {
         let address = "10.0.0.9:6379".parse().unwrap();
         let member = Member { id: named, peer_address: address, client_address: address };
-        cluster.request(IDS[2], Request::announcement(&member)).unwrap();
+        cluster.request(IDS[2], Request::announcement(member)).unwrap();
         cluster.settle().unwrap();
         for node in IDS {
             let events = cluster.take_events(node);
-            let is_reported = events.contains(&Event::Address(member));
+            let is_reported = events.contains(&Event::Address(member.into()));
             assert_eq!(is_reported, is_accepted && node != IDS[2], "{named} at {node}");
             assert_eq!(events.iter().any(|event| event.ends().is_some()), node == IDS[2]);
         }

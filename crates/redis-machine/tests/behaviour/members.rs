@@ -176,7 +176,7 @@ fn restart_recovers_addresses_without_leader() {
             Event::Members { joined, .. } => Some(joined),
             _ => None,
         });
-        let joined: Vec<u32> = joined.unwrap().iter().map(|member| member.id.0).collect();
+        let joined: Vec<u32> = joined.unwrap().iter().map(|member| member.id().0).collect();
         assert_eq!(joined, [4]);
 
         cluster.heal();

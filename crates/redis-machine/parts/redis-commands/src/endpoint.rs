@@ -98,6 +98,12 @@ impl From<Member> for Endpoint {
     }
 }
 
+impl From<&Member> for Endpoint {
+    fn from(member: &Member) -> Self {
+        Self::from(*member)
+    }
+}
+
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}@{}", self.client, self.ports().1)

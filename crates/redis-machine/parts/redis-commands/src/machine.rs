@@ -60,7 +60,7 @@ use redis_types::{Error, WRONG_TYPE, hash};
 
 use crate::member::AddressBook;
 use crate::phrases::{NOT_LOGGED, NOT_READING};
-use crate::{Calls, Eviction, Member, Replies};
+use crate::{Calls, Endpoint, Eviction, Replies};
 pub use command::Command;
 pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 pub use glob::matches as glob_matches;
@@ -219,8 +219,9 @@ impl Machine {
         self.applied
     }
 
-    /// Iterates over the nodes that have joined the cluster, including any that were removed later.
-    pub fn members(&self) -> impl Iterator<Item = &Member> {
+    /// Iterates over the addresses that the log records, in the order of their node IDs. They
+    /// include those of nodes that were removed later.
+    pub fn members(&self) -> impl Iterator<Item = &Endpoint> {
         self.members.members()
     }
 

@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use transport::NodeId;
 
 use crate::machine::{V5, V7};
-use crate::{Calls, Command, Endpoint};
+use crate::{Calls, CallsBuilder, Command, Endpoint};
 
 /// The maximum number of retired IDs stored. Once the list is full, lower IDs count as retired too.
 const RETIRED_MAX: usize = 1_024;
 
-/// The ID and the addresses of a cluster member.
+/// The ID and the IP addresses of a cluster member. It converts into an [`Endpoint`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Member {
     /// The node ID.
@@ -21,29 +21,6 @@ pub struct Member {
     pub peer_address: SocketAddr,
     /// The address at which it listens for clients.
     pub client_address: SocketAddr,
-}
-
-impl Member {
-    /// Encodes the member as a `MEMBER` call, for a snapshot or an address announcement.
-    #[doc(hidden)]
-    pub fn call(&self) -> [String; 4] {
-        let Self { id, peer_address, client_address } = self;
-        ["MEMBER".into(), id.0.to_string(), client_address.to_string(), peer_address.to_string()]
-    }
-
-    /// Decodes a `MEMBER` call.
-    #[doc(hidden)]
-    pub fn named(calls: &Calls) -> Option<Self> {
-        let mut book = AddressBook::default();
-        let call = calls.iter().next().filter(|call| call[0] == b"MEMBER")?;
-        book.apply(&call)?;
-        book.members.into_values().next()
-    }
-
-    #[doc(hidden)]
-    pub const fn has_address(&self) -> bool {
-        self.peer_address.port() != 0
-    }
 }
 
 /// The cluster metadata that these internal commands record.
@@ -64,9 +41,7 @@ impl Member {
 /// is removed, and *retired* from then on.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressBook {
-    members: BTreeMap<NodeId, Member>,
-    /// The members with a host name, in the order of their IDs. They are not in `members`.
-    named: Vec<Endpoint>,
+    members: BTreeMap<NodeId, Endpoint>,
     retired: BTreeSet<NodeId>,
     /// A hash of all addresses, for cheap change detection. Zero if there are none.
     pub fingerprint: u64,
@@ -78,13 +53,8 @@ pub struct AddressBook {
 
 impl AddressBook {
     /// The members, in the order of their IDs.
-    pub fn members(&self) -> impl Iterator<Item = &Member> {
+    pub fn members(&self) -> impl Iterator<Item = &Endpoint> {
         self.members.values()
-    }
-
-    /// All members, with or without a host name.
-    pub fn endpoints(&self) -> Vec<Endpoint> {
-        self.members().map(|member| Endpoint::from(*member)).chain(self.named.clone()).collect()
     }
 
     /// Whether a node ID is retired, which means that its node was removed.
@@ -107,7 +77,6 @@ impl AddressBook {
         let (id, client, peer) = match call {
             [b"MEET", client, peer, last] => {
                 let greatest = self.members.keys().next_back().map_or(0, |id| id.0);
-                let greatest = greatest.max(self.named.last().map_or(0, |it| it.id().0));
                 let greatest = greatest.max(self.retired.last().map_or(0, |id| id.0));
                 let id = greatest.max(parse(last)?).checked_add(1)?;
                 (id, client, peer)
@@ -129,20 +98,13 @@ impl AddressBook {
 
         let id = NodeId(id);
         let endpoint = Endpoint::new(id, str::from_utf8(client).ok()?, str::from_utf8(peer).ok()?)?;
-        let member = endpoint.member();
-        if member.is_none() && self.rules < V5 {
+        if endpoint.member().is_none() && self.rules < V5 {
             return None;
         }
-        self.named.retain(|other| other.id() != id);
-        if let Some(member) = member {
-            self.members.insert(id, member);
-        } else {
-            self.members.remove(&id);
-            self.named.insert(self.named.partition_point(|other| other.id() < id), endpoint);
-        }
+        self.members.insert(id, endpoint);
 
         self.fingerprint = 0;
-        for endpoint in self.endpoints() {
+        for endpoint in self.members.values() {
             // One round of FNV-1a.
             let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
             let text = format!("{} {endpoint} ", endpoint.id().0);
@@ -169,19 +131,24 @@ impl AddressBook {
 
     /// The snapshot calls that rebuild the address book.
     pub fn calls(&self, wall_ahead_ms: i64) -> Option<Calls> {
-        let mut builder = crate::CallsBuilder::default();
-        for member in self.members() {
-            let call = member.call();
-            builder.push(call.iter().map(String::as_bytes));
+        let push_member = |builder: &mut CallsBuilder, endpoint: &Endpoint| {
+            let id = endpoint.id().0.to_string();
+            builder.push(["MEMBER", &id, endpoint.client(), endpoint.peer()].map(str::as_bytes));
+        };
+        let (numeric, named): (Vec<_>, Vec<_>) =
+            self.members().partition(|endpoint| endpoint.member().is_some());
+
+        let mut builder = CallsBuilder::default();
+        for endpoint in numeric {
+            push_member(&mut builder, endpoint);
         }
         if self.rules > 0 {
             let (rules, cluster) = (self.rules.to_string(), self.cluster.to_string());
             builder.push([&b"RULES"[..], rules.as_bytes(), cluster.as_bytes()]);
         }
         // Host names must follow the `RULES` call that enables them.
-        for endpoint in &self.named {
-            let id = endpoint.id().0.to_string();
-            builder.push(["MEMBER", &id, endpoint.client(), endpoint.peer()].map(str::as_bytes));
+        for endpoint in named {
+            push_member(&mut builder, endpoint);
         }
         for node in &self.retired {
             builder.push(["RETIRED", &node.0.to_string()].map(str::as_bytes));
@@ -231,6 +198,21 @@ mod tests {
         assert!(!book.is_retired(NodeId(2_001)));
     }
 
+    /// Snapshots are stored and compared, so the order of the calls is fixed.
+    #[test]
+    fn snapshot_lists_host_names_after_cluster_version() {
+        let mut book = AddressBook { rules: V5, cluster: 9, ..AddressBook::default() };
+        book.apply(&[b"MEMBER", b"1", b"store:1", b"store:2"]);
+        book.apply(&[b"MEMBER", b"2", b"10.0.0.2:1", b"10.0.0.2:2"]);
+
+        let expected = Calls::new([
+            &["MEMBER", "2", "10.0.0.2:1", "10.0.0.2:2"][..],
+            &["RULES", "5", "9"],
+            &["MEMBER", "1", "store:1", "store:2"],
+        ]);
+        assert_eq!(book.calls(0), Some(expected));
+    }
+
     #[test]
     fn host_names_require_cluster_version_5() {
         let mut book = AddressBook { rules: V5 - 1, cluster: 9, ..AddressBook::default() };
@@ -242,7 +224,7 @@ mod tests {
         let before = book.fingerprint;
         assert_eq!(book.apply(&[b"MEMBER", b"4", b"10.0.0.1:1", b"10.0.0.1:2"]), Some(4));
         assert_ne!(book.fingerprint, before);
-        let texts: Vec<String> = book.endpoints().iter().map(Endpoint::to_string).collect();
+        let texts: Vec<String> = book.members().map(Endpoint::to_string).collect();
         assert_eq!(texts, ["10.0.0.1:1@2", "store-3:1@2"]);
 
         let mut copy = AddressBook::default();

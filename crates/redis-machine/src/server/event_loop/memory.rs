@@ -11,13 +11,12 @@ use redis_commands::internal::{Memory, POSTPONED};
 use transport::{NodeId, RequestId};
 
 use super::EventLoop;
-use crate::server::Naming;
 use crate::server::connection::{CLIENTS_MAX, SLOT_BITS};
 use crate::server::mailbox::Mailbox;
 use crate::server::node_handle::NodeHandle;
 use crate::server::shared::{Settings, Shared};
 use crate::server::socket::{Pipe, Socket};
-use crate::{Event, Eviction, Request};
+use crate::{Event, Eviction, Naming, Request};
 
 /// The connections of one server, in memory.
 pub struct MemoryServer(EventLoop);

@@ -57,16 +57,8 @@ impl EventLoop {
                 news.iter().for_each(|news| self.deliver(news));
                 return None;
             }
-            Event::Address(member) => {
-                self.shared.on_address(member.into());
-                return None;
-            }
-            Event::NamedAddress(endpoint) => {
+            Event::Address(endpoint) => {
                 self.shared.on_address(endpoint);
-                return None;
-            }
-            Event::LoggedNames(named) => {
-                named.into_iter().for_each(|endpoint| self.shared.addresses.log(endpoint));
                 return None;
             }
             Event::ScriptCalls(calls) => {
