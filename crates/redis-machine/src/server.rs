@@ -195,14 +195,17 @@ impl Server {
         self.mailbox.ring();
     }
 
-    /// Takes the queued events that [need an operator's attention](Warning::is_fault).
-    pub fn warnings(&self) -> Vec<Warning> {
-        let warnings = self.mailbox.warnings.lock();
-        let mut warnings = warnings.unwrap_or_else(PoisonError::into_inner);
-        warnings.extract_if(.., |warning| warning.is_fault()).collect()
-    }
-
-    /// Takes all queued events, including leader and membership changes.
+    /// Takes the queued events, including leader and membership changes. [`Warning::is_fault`]
+    /// selects those that need an operator's attention.
+    ///
+    /// ```
+    /// use redis_machine::{Server, Warning};
+    /// fn log_faults(server: &Server) {
+    ///     for fault in server.events().into_iter().filter(Warning::is_fault) {
+    ///         eprintln!("{fault}");
+    ///     }
+    /// }
+    /// ```
     pub fn events(&self) -> Vec<Warning> {
         let warnings = self.mailbox.warnings.lock();
         std::mem::take(&mut *warnings.unwrap_or_else(PoisonError::into_inner))

@@ -83,7 +83,7 @@ impl Drop for MailboxWriter {
 impl Mailbox {
     pub(super) fn warn(&self, warning: Warning) {
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
-        // Many applications take only the faults, so evict an informational event first.
+        // Faults matter most, so evict an informational event first.
         if warnings.len() == WARNINGS_MAX
             && let Some(index) = warnings.iter().position(|warning| !warning.is_fault())
         {

@@ -127,7 +127,7 @@ fn moved_member_announces_new_address() {
         eventually("the new address", || {
             node.query(&mut client, "CLUSTER NODES").contains(&format!(":{new_port}@"))
         });
-        let warnings = node.server.warnings();
+        let warnings = node.faults();
         assert!(warnings.iter().any(|it| it.to_string().starts_with("node 3 has moved to ")));
     }
 }

@@ -5,7 +5,7 @@ use std::io::{BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-use redis_machine::{Member, NodeConfig, Server, ServerConfig};
+use redis_machine::{Member, NodeConfig, Server, ServerConfig, Warning};
 use testkit::resp::{Body, Frame};
 use testkit::sockets::{WAIT_MAX, listen, wait as eventually};
 use transport::NodeId;
@@ -64,6 +64,10 @@ fn get(address: std::net::SocketAddr, path: &str) -> String {
 }
 
 impl TestServer {
+    fn faults(&self) -> Vec<Warning> {
+        self.server.events().into_iter().filter(Warning::is_fault).collect()
+    }
+
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.server.address()).unwrap();
         stream.set_read_timeout(Some(WAIT_MAX)).unwrap();
@@ -217,7 +221,7 @@ fn http_request_cannot_execute_commands() {
         // Ignore errors: closing a socket with unread commands resets the connection.
         let _ = client.read_to_end(&mut Vec::new());
         node.assert_replies(b"EXISTS posted\r\n", ":0\r\n");
-        let warnings = node.server.warnings();
+        let warnings = node.faults();
         assert_eq!(warnings.len(), usize::from(at == 0), "{request}: {warnings:?}");
         for warning in warnings {
             let text = warning.to_string();
@@ -233,7 +237,7 @@ fn http_request_cannot_execute_commands() {
 
     let node = serve(Some("secret"), 10);
     node.connect().write_all(b"POST / HTTP/1.1\r\n").unwrap();
-    eventually("a warning", || !node.server.warnings().is_empty());
+    eventually("a warning", || !node.faults().is_empty());
 }
 
 #[test]

@@ -143,7 +143,7 @@ fn stalled_subscriber_is_disconnected() {
 
     assert!(count >= 31, "a burst of {count} MiB is within the limit of Redis");
 
-    let warnings = node.server.warnings();
+    let warnings = node.faults();
     assert!(
         warnings.iter().any(|it| it.to_string().starts_with("a subscriber at 127.")),
         "{warnings:?}"
