@@ -155,7 +155,7 @@ impl NodeConfig {
         self
     }
 
-    /// Makes the node report every published message as [`Event::News`](crate::Event::News). The
+    /// Makes the node report every published message as [`Event::Published`](crate::Event::Published). The
     /// server does so while it has subscribers.
     #[must_use]
     pub const fn report_messages(mut self) -> Self {

@@ -18,7 +18,7 @@ use transport::Bytes;
 use super::connection::{Call, Connection};
 use super::subscribers::{RemoteCounts, Reports};
 use super::subscriptions::Kind;
-use crate::{News, Replies};
+use crate::{Publication, Replies};
 
 /// The maximum total size of one connection's subscriptions, and the overhead charged per name.
 const NAMES_BYTES_MAX: usize = 8 << 20;
@@ -137,10 +137,10 @@ impl Channels {
     }
 
     /// The connections that get a message, with the kind and the name of their subscription.
-    pub(super) fn deliver(&self, news: &News) -> Vec<(u64, Kind, Box<[u8]>)> {
-        let matched = self.matching(&news.channel, news.is_shard);
+    pub(super) fn deliver(&self, publication: &Publication) -> Vec<(u64, Kind, Box<[u8]>)> {
+        let matched = self.matching(&publication.channel, publication.is_shard);
         let each = matched.flat_map(|(kind, name, listeners)| {
-            let present = listeners.iter().filter(|&(_, &entry)| entry < news.entry);
+            let present = listeners.iter().filter(|&(_, &entry)| entry < publication.entry);
             present.map(move |(&id, _)| (id, kind, Box::from(name)))
         });
         each.collect()
@@ -168,14 +168,14 @@ fn may_match_events(pattern: &[u8]) -> bool {
 }
 
 /// Writes a message for a subscription.
-pub(super) fn write(kind: Kind, name: &[u8], news: &News, replies: &mut Replies<'_>) {
+pub(super) fn write(kind: Kind, name: &[u8], publication: &Publication, replies: &mut Replies<'_>) {
     replies.push(if kind == Kind::Pattern { 4 } else { 3 });
     replies.bulk(format!("{}message", kind.prefix()).as_bytes());
     if kind == Kind::Pattern {
         replies.bulk(name);
     }
-    replies.bulk(&news.channel);
-    replies.bulk(&news.text);
+    replies.bulk(&publication.channel);
+    replies.bulk(&publication.text);
 }
 
 fn confirm(kind: Kind, action: &str, name: Option<&[u8]>, connection: &mut Connection) {
@@ -232,11 +232,12 @@ mod tests {
             let listeners = channels.names[kind as usize].entry(name.as_bytes().into());
             listeners.or_default().insert(7, 5);
         }
-        let mut news = News { entry: 5, is_shard: false, channel: "a".into(), text: "x".into() };
-        assert_eq!(channels.deliver(&news), []);
-        news.entry = 6;
+        let mut publication =
+            Publication { entry: 5, is_shard: false, channel: "a".into(), text: "x".into() };
+        assert_eq!(channels.deliver(&publication), []);
+        publication.entry = 6;
         let matched: Vec<Kind> =
-            channels.deliver(&news).into_iter().map(|matched| matched.1).collect();
+            channels.deliver(&publication).into_iter().map(|matched| matched.1).collect();
         assert_eq!(matched, [Kind::Channel, Kind::Pattern]);
         assert_eq!((channels.receivers(b"a", false), channels.receivers(b"a", true)), (2, 0));
     }

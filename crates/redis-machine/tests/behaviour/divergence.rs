@@ -187,7 +187,7 @@ fn diverged_node_delivers_no_messages() {
     );
     harness.run(1);
     let has_messages =
-        |node| harness.cluster.events(node).iter().any(|it| matches!(it, Event::News(_)));
+        |node| harness.cluster.events(node).iter().any(|it| matches!(it, Event::Published(_)));
     assert_eq!([TWO, THREE].map(has_messages), [true, false]);
 }
 

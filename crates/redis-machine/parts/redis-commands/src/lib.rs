@@ -11,8 +11,8 @@ pub mod internal;
 
 mod machine;
 pub use machine::{
-    Access, Command, CommandSpec, Digest, Machine, News, Snapshot, VALUE_BYTES_MAX, commands,
-    find_command,
+    Access, Command, CommandSpec, Digest, Machine, Publication, Snapshot, VALUE_BYTES_MAX,
+    commands, find_command,
 };
 
 mod member;

@@ -66,7 +66,7 @@ pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 pub use glob::matches as glob_matches;
 use keyspace::Keyspace;
 pub use notifications::EVENT_CHANNELS;
-pub use notifications::News;
+pub use notifications::Publication;
 pub use receipts::{RECEIPTS_MAX, VALID_MS};
 pub use settings::{SETTINGS, Settings};
 pub use snapshot::{Digest, DigestScan, LIMIT_NOTE, Layout, Snapshot};
@@ -320,8 +320,8 @@ impl Machine {
 
     /// Takes the messages of the last entry, and the keys that became ready for blocked clients.
     #[doc(hidden)]
-    pub fn take_news(&mut self) -> (Vec<News>, Vec<Ready>) {
-        self.keys.take_news()
+    pub fn take_publications(&mut self) -> (Vec<Publication>, Vec<Ready>) {
+        self.keys.take_publications()
     }
 
     /// Rewrites a blocking command that must queue behind earlier clients. Otherwise returns

@@ -15,7 +15,7 @@
 use transport::NodeId;
 
 use crate::server::shared::Shared;
-use crate::{Member, News, Replies};
+use crate::{Member, Publication, Replies};
 
 const MASTER: &str = "mymaster";
 
@@ -49,9 +49,9 @@ pub(super) fn sentinel(shared: &Shared, call: &[&[u8]], replies: &mut Replies<'_
 }
 
 /// Builds the `+switch-master` message.
-pub(in crate::server) fn switched(old: (String, u16), new: (String, u16)) -> News {
+pub(in crate::server) fn switched(old: (String, u16), new: (String, u16)) -> Publication {
     let text = format!("{MASTER} {} {} {} {}", old.0, old.1, new.0, new.1);
-    News::local("+switch-master", &text)
+    Publication::local("+switch-master", &text)
 }
 
 /// The leader, or this node while none is known.

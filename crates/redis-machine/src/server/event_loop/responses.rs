@@ -18,7 +18,7 @@ use crate::server::output_limit::SOFT_BYTES_MAX;
 use crate::server::subscribers;
 use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
-use crate::{Event, News, Refusal};
+use crate::{Event, Publication, Refusal};
 
 impl EventLoop {
     /// Handles an event of the node. Returns the slot of the connection whose request it completes,
@@ -53,8 +53,8 @@ impl EventLoop {
                 self.shared.update_members(&ids, joined);
                 return None;
             }
-            Event::News(news) => {
-                news.iter().for_each(|news| self.deliver(news));
+            Event::Published(publications) => {
+                publications.iter().for_each(|publication| self.deliver(publication));
                 return None;
             }
             Event::Address(endpoint) => {
@@ -260,11 +260,11 @@ impl EventLoop {
 
     /// Writes a message to its subscribers. A client that does not read is disconnected, so that it
     /// cannot delay the others.
-    fn deliver(&mut self, news: &News) {
-        for (id, kind, name) in self.shared.channels.deliver(news) {
+    fn deliver(&mut self, publication: &Publication) {
+        for (id, kind, name) in self.shared.channels.deliver(publication) {
             let Some(slot) = self.slot_of(id) else { continue };
             let Some(connection) = &mut self.connections[slot] else { continue };
-            channels::write(kind, &name, news, &mut connection.replies());
+            channels::write(kind, &name, publication, &mut connection.replies());
             if connection.unread_len() > SOFT_BYTES_MAX {
                 // Flush before enforcing the limit. Stop waiting for peers to acknowledge the
                 // subscriber counts, so that an unresponsive peer cannot cause a disconnect.

@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[CommandSpec] =
 ///
 /// Keyspace events are messages too, on the same channels as in Redis.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub struct News {
+pub struct Publication {
     /// The index of the log entry that published it.
     pub entry: u64,
     /// Whether `SPUBLISH` sent it.
@@ -40,7 +40,7 @@ pub struct News {
 /// The common prefix of the channels for keyspace events.
 pub const EVENT_CHANNELS: &[u8] = b"__key";
 
-impl News {
+impl Publication {
     /// Creates a message that only this node delivers.
     #[doc(hidden)]
     pub fn local(channel: &str, text: &str) -> Self {
@@ -55,7 +55,7 @@ pub(super) struct Listening {
     pub(super) events: bool,
     /// The classes that the running command suppresses.
     muted: u16,
-    pub(super) news: Vec<News>,
+    pub(super) publications: Vec<Publication>,
 }
 
 /// The reply does not count subscribers, because it must be the same on all nodes.
@@ -76,7 +76,7 @@ pub(super) type Touched = Box<[u8]>;
 impl Keyspace {
     fn push_message(&mut self, is_shard: bool, channel: &[u8], text: &[u8]) {
         let (entry, channel, text) = (self.entry(), channel.into(), text.into());
-        self.listening.news.push(News { entry, is_shard, channel, text });
+        self.listening.publications.push(Publication { entry, is_shard, channel, text });
     }
 
     /// Records a changed key, if any clients are blocked.
@@ -98,14 +98,14 @@ impl Keyspace {
         }
     }
 
-    pub(super) fn take_news(&mut self) -> (Vec<News>, Vec<Ready>) {
-        let news = std::mem::take(&mut self.listening.news);
-        (news, std::mem::take(&mut self.waits.ready))
+    pub(super) fn take_publications(&mut self) -> (Vec<Publication>, Vec<Ready>) {
+        let publications = std::mem::take(&mut self.listening.publications);
+        (publications, std::mem::take(&mut self.waits.ready))
     }
 
     pub(super) fn clear_notifications(&mut self) {
         self.touched.clear();
-        self.listening.news.clear();
+        self.listening.publications.clear();
         self.waits.ready.clear();
     }
 

@@ -35,7 +35,7 @@ pub(super) struct Undo {
     table: Option<Box<Table>>,
     /// The copied bytes that cluster versions before 5 charge for.
     copied_bytes: usize,
-    news_len: usize,
+    publications_len: usize,
     voided_receipts_len: usize,
 }
 
@@ -80,9 +80,9 @@ struct Table {
 impl Keyspace {
     /// Opens a level.
     pub(in crate::machine) fn begin_undoable(&mut self) {
-        let (news_len, voided_receipts_len) =
-            (self.listening.news.len(), self.receipts.voided.len());
-        self.undo.push(Undo { news_len, voided_receipts_len, ..Undo::default() });
+        let (publications_len, voided_receipts_len) =
+            (self.listening.publications.len(), self.receipts.voided.len());
+        self.undo.push(Undo { publications_len, voided_receipts_len, ..Undo::default() });
     }
 
     /// Commits the innermost level, or rolls it back.
@@ -102,7 +102,7 @@ impl Keyspace {
             }
         }
         self.restore(level.keys);
-        self.listening.news.truncate(level.news_len);
+        self.listening.publications.truncate(level.publications_len);
         self.receipts.voided.truncate(level.voided_receipts_len);
     }
 

@@ -23,11 +23,12 @@ fn execute(machine: &mut Machine, call: &[&[u8]]) -> Vec<u8> {
 /// channels.
 fn messages(machine: &mut Machine, call: &[&[u8]]) -> String {
     execute(machine, call);
-    let news = machine.keys.listening.news.iter().map(|news| {
-        let channel = news.channel.strip_prefix(b"__keyspace@0__:").unwrap_or(&news.channel);
-        format!("{} {}", news.text.escape_ascii(), channel.escape_ascii())
+    let publications = machine.keys.listening.publications.iter().map(|publication| {
+        let channel =
+            publication.channel.strip_prefix(b"__keyspace@0__:").unwrap_or(&publication.channel);
+        format!("{} {}", publication.text.escape_ascii(), channel.escape_ascii())
     });
-    news.collect::<Vec<_>>().join(", ")
+    publications.collect::<Vec<_>>().join(", ")
 }
 
 fn listening(letters: Option<&str>) -> Machine {

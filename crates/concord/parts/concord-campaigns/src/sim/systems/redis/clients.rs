@@ -605,9 +605,12 @@ impl Clients {
         cx: &mut Cx<'_>,
     ) -> Result<(), Violation> {
         match &event {
-            Event::News(news) => {
-                self.model.borrow_mut().situations.add(coverage::MESSAGE, news.len() as u64);
-                self.messages.on_news(node, news)?;
+            Event::Published(publications) => {
+                self.model
+                    .borrow_mut()
+                    .situations
+                    .add(coverage::MESSAGE, publications.len() as u64);
+                self.messages.on_publications(node, publications)?;
             }
             Event::Missed => self.messages.forget(node),
             _ => self.operator.on_event(&event, &mut self.model.borrow_mut()),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use redis_machine::News;
+use redis_machine::Publication;
 use simulator::Violation;
 use transport::NodeId;
 use transport::internal::{SortedMap, SortedSet};
@@ -11,7 +11,7 @@ use transport::internal::{SortedMap, SortedSet};
 #[derive(Default)]
 pub(super) struct Messages {
     /// The messages of each entry, as first reported by any node.
-    by_entry: BTreeMap<u64, Vec<News>>,
+    by_entry: BTreeMap<u64, Vec<Publication>>,
     /// The last entry that each node has reported since it started or loaded a snapshot.
     last: SortedMap<NodeId, u64>,
     /// Nodes whose next report may span the snapshot that they have loaded.
@@ -19,15 +19,19 @@ pub(super) struct Messages {
 }
 
 impl Messages {
-    pub(super) fn on_news(&mut self, node: NodeId, news: &[News]) -> Result<(), Violation> {
+    pub(super) fn on_publications(
+        &mut self,
+        node: NodeId,
+        publications: &[Publication],
+    ) -> Result<(), Violation> {
         let may_skip = self.missed.remove(&node);
-        for news in news.chunk_by(|one, next| one.entry == next.entry) {
-            let entry = news[0].entry;
+        for batch in publications.chunk_by(|one, next| one.entry == next.entry) {
+            let entry = batch[0].entry;
             let violation =
                 |detail| Err(Violation::new("messages", format!("{node} reports {detail}")));
-            let first = self.by_entry.entry(entry).or_insert_with(|| news.to_vec());
-            if first != news {
-                return violation(format!("{news:?}, but a peer has reported {first:?}"));
+            let first = self.by_entry.entry(entry).or_insert_with(|| batch.to_vec());
+            if first != batch {
+                return violation(format!("{batch:?}, but a peer has reported {first:?}"));
             }
 
             let before = self.by_entry.range(..entry).next_back().map(|(&entry, _)| entry);

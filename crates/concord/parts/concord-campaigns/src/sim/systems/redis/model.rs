@@ -318,7 +318,7 @@ impl Model {
             self.last_flush = self.last_commit;
         }
 
-        let (_, ready) = self.machine.take_news();
+        let (_, ready) = self.machine.take_publications();
         let woken: Vec<_> = ready.into_iter().flat_map(|(_, clients)| clients).collect();
         self.effects.check(&entry, &woken, &self.machine, before, &mut self.situations)?;
 
