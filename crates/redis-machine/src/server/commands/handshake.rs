@@ -1,5 +1,7 @@
 //! `HELLO`, `AUTH` and `RESET`: authentication and protocol negotiation.
 
+use subtle::ConstantTimeEq as _;
+
 use super::info;
 use crate::server::connection::{Connection, ReplyMode};
 use crate::server::shared::Shared;
@@ -107,10 +109,7 @@ impl Shared {
             }
             None => true,
             // A constant-time comparison, against timing attacks.
-            Some(password) => {
-                given.len() == password.len()
-                    && given.iter().zip(password.bytes()).fold(0, |sum, (a, b)| sum | (a ^ b)) == 0
-            }
+            Some(password) => given.ct_eq(password.as_bytes()).into(),
         };
 
         if !is_user || !is_valid {
