@@ -134,9 +134,6 @@ pub(super) fn is_history(path: &Path, format: Option<Format>) -> bool {
     let Ok(OpenedFile { head, .. }) = OpenedFile::new(path) else {
         return false;
     };
-    if preamble(&head, format).is_some() {
-        return true;
-    }
     let Some(format) = format.or_else(|| Format::detect(&head)) else {
         return false;
     };
@@ -168,9 +165,6 @@ pub(super) fn read(
     }
 
     let head = &chunk[..read];
-    if let Some(cause) = preamble(head, format) {
-        return Err(BadInput::at(&path_text, cause));
-    }
     let format = format
         .or_else(|| Format::detect(head))
         .ok_or_else(|| BadInput::at(&path_text, unknown_format(head)))?;
@@ -383,60 +377,18 @@ fn fill(source: &mut impl Read, chunk: &mut [u8]) -> std::io::Result<usize> {
     Ok(filled)
 }
 
-/// The error for a history that follows a Markdown fence, or a comment that its format does not
-/// have.
-fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
-    const FENCES: [&str; 2] = ["```", "~~~"];
-    const COMMENTS: [&str; 6] = ["#", "//", "/*", "--", ";", "<!--"];
-    let starts = |line: &[u8], marks: &[&str]| {
-        marks.iter().any(|mark| line.trim_ascii_start().starts_with(mark.as_bytes()))
-    };
-    let head = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(head);
-    let lines = || head.split_inclusive(|byte| *byte == b'\n');
-    let is_blank = |line: &[u8]| line.trim_ascii().is_empty();
-    let skipped = lines()
-        .take_while(|line| is_blank(line) || starts(line, &FENCES) || starts(line, &COMMENTS));
-    let (first, number) = skipped.clone().zip(1_usize..).find(|(line, _)| !is_blank(line))?;
-    let actual = Format::detect(head.get(skipped.map(<[u8]>::len).sum()..)?)?;
-
-    // EDN has comments and tags, a log may have any line, and dashes are part of the format
-    // `sessions`.
-    let read_as = named.or_else(|| Format::detect(head));
-    if actual != Format::JsonLines && read_as.is_some() || named.is_some_and(|it| it != actual) {
-        return None;
-    }
-
-    let what = if starts(first, &FENCES) { "a Markdown fence" } else { "a comment" };
-    Some(format!(
-        "line {number} is {what}, which the format {} does not have; remove such lines",
-        actual.name()
-    ))
-}
-
 /// The error for content in none of the formats.
 fn unknown_format(head: &[u8]) -> String {
     let formats: Vec<&str> = Format::every().map(Format::name).collect();
     let formats = formats.join(", ");
-    if is_table(head) {
-        return format!("this is a table (CSV), but the supported formats are {formats}");
-    }
-    let line = head.trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
+
+    let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).zip(1_usize..);
+    let (line, number) = lines.find(|(line, _)| !line.is_empty()).unwrap_or((&[], 1));
     let line: String = String::from_utf8_lossy(line).chars().take(40).collect();
     format!(
-        "looks like none of the formats ({formats}); name one with --format. It begins with {line:?}"
+        "looks like none of the formats ({formats}); name one with --format. \
+         It begins with {line:?} in line {number}"
     )
-}
-
-/// Whether the first two lines have the same number of columns, and more than one.
-fn is_table(head: &[u8]) -> bool {
-    let mut lines = head.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-    let (Some(first), Some(second)) = (lines.next(), lines.next()) else {
-        return false;
-    };
-    [b',', b';', b'\t'].into_iter().any(|mark| {
-        let count = |line: &[u8]| line.iter().filter(|byte| **byte == mark).count();
-        count(first) > 0 && count(first) == count(second)
-    })
 }
 
 /// A progress bar over the bytes, shown only on a terminal.

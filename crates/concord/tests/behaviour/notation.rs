@@ -149,8 +149,8 @@ fn reads_gzip_and_standard_input() {
 #[test]
 fn error_describes_unrecognized_input() {
     for (text, name) in [
-        ("process,type,f\n0,invoke,read\n", "a table (CSV)"),
-        ("# Results\n\nAll is well.\n", "It begins with \"# Results\""),
+        ("process,type,f\n0,invoke,read\n", "It begins with \"process,type,f\" in line 1"),
+        ("\r\n# Results\r\n\nAll is well.\n", "It begins with \"# Results\" in line 2"),
         (
             "{\"thread\":0,\"type\":\"invoke\",\"f\":\"read\"}\n",
             "expected an event with a process, found the fields type, f, thread",

@@ -221,10 +221,9 @@ fn unusual_syntax_is_parsed_or_diagnosed() {
     );
     expect(&check(&[timed, read()], &[]), 0, &[]);
 
-    for (first, cause) in
-        [("# run 7\n", "a comment"), ("// run 7\n", "a comment"), ("```json\n", "a Markdown fence")]
-    {
-        expect(&check(&[first.to_owned(), read()], &[]), 2, &["line 1 is", cause]);
+    for first in ["# run 7", "// run 7", "```json"] {
+        let quoted = format!("It begins with {first:?} in line 1");
+        expect(&check(&[format!("{first}\n"), read()], &[]), 2, &[&quoted]);
     }
     expect(&check(&[read().replacen(":1,", ":\"a\",", 1)], &[]), 2, &["line 1", "\"a\""]);
 
