@@ -3,7 +3,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `arguments`, `choices`, `options` | flags and help text; the parsed options |
-//! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
+//! | `directory`, `input` | the histories in a directory; files and format detection |
 //! | `models` | object models by name, and their detection |
 //! | `budget`, `memory`, `footprint` | limits on time, memory and threads; estimates of memory |
 //! | `interpretation`, `isolation_hints`, `ties` | ambiguous notation, hints, equal timestamps |
@@ -22,7 +22,6 @@ mod budget;
 mod choices;
 mod convergence;
 mod directory;
-mod encoding;
 mod exercise;
 mod file;
 mod finding;

@@ -8,11 +8,11 @@ use consistency::history::{Annotations, EventKind, Recorded, RecordedReader};
 use consistency::report::Names;
 use consistency::verdict::Consistency;
 use consistency::{Error, Format, Value};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::choices::Order;
-use super::encoding::{self, Decoded, Utf16};
 use super::exercise::Exercise;
 use super::models::ModelName;
 use super::options::{Options, Property};
@@ -103,37 +103,31 @@ struct OpenedFile {
     rest: Source,
     /// The length of the file, or 0 if it is unknown.
     bytes: u64,
-    /// Whether lines end with a carriage return alone.
-    has_bare_returns: bool,
 }
 
 impl OpenedFile {
     fn new(path: &Path) -> std::io::Result<Self> {
-        let read_head = |source: &mut Source| {
-            let mut head = Vec::new();
-            source.take(HEAD_BYTES as u64).read_to_end(&mut head).map(|_| head)
-        };
-        let (mut rest, bytes) = open(path)?;
-        let mut head = read_head(&mut rest)?;
-        if let Some(order) = Utf16::of(&head) {
-            rest = Box::new(Decoded::new(Cursor::new(head).chain(rest), order));
-            head = read_head(&mut rest)?;
-        }
+        let (source, bytes) = open(path)?;
 
-        let has_bare_returns = encoding::has_bare_returns(&head);
-        if has_bare_returns {
-            encoding::normalize_line_endings(&mut head);
-        }
-        Ok(Self { head, rest, bytes, has_bare_returns })
+        // UTF-8 passes through unchanged, so that the parsers report an invalid byte with its line.
+        let mut rest = DecodeReaderBytesBuilder::new().utf8_passthru(true).build(source);
+        let mut head = Vec::new();
+        rest.by_ref().take(HEAD_BYTES as u64).read_to_end(&mut head)?;
+        Ok(Self { head, rest: Box::new(rest), bytes })
     }
 }
 
 /// Whether the file begins with an operation of a history. Its format alone does not show that: a
 /// server's log may be JSON Lines too.
 pub(super) fn is_history(path: &Path, format: Option<Format>) -> bool {
-    let Ok(OpenedFile { head, .. }) = OpenedFile::new(path) else {
+    let Ok(OpenedFile { mut head, .. }) = OpenedFile::new(path) else {
         return false;
     };
+
+    // A history with the wrong line breaks is an error of the check, and must not be skipped.
+    if has_bare_return(&head) {
+        head.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+    }
     let Some(format) = format.or_else(|| Format::detect(&head)) else {
         return false;
     };
@@ -156,7 +150,7 @@ pub(super) fn read(
 ) -> Result<Option<Input>, BadInput> {
     let path_text = path.display();
     let at = |error: std::io::Error| BadInput::at(&path_text, error);
-    let OpenedFile { head: mut chunk, rest: mut source, bytes, has_bare_returns } =
+    let OpenedFile { head: mut chunk, rest: mut source, bytes } =
         OpenedFile::new(path).map_err(at)?;
     let bar = progress(bytes);
     let mut read = chunk.len();
@@ -165,6 +159,12 @@ pub(super) fn read(
     }
 
     let head = &chunk[..read];
+    if has_bare_return(head) {
+        return Err(BadInput::at(
+            &path_text,
+            "line 1 ends in \\r alone; end each line with \\n or \\r\\n",
+        ));
+    }
     let format = format
         .or_else(|| Format::detect(head))
         .ok_or_else(|| BadInput::at(&path_text, unknown_format(head)))?;
@@ -205,9 +205,6 @@ pub(super) fn read(
         bar.inc(read as u64);
         chunk.resize(CHUNK_BYTES, 0);
         read = fill(&mut source, &mut chunk).map_err(at)?;
-        if has_bare_returns {
-            encoding::normalize_line_endings(&mut chunk[..read]);
-        }
     }
     bar.finish_and_clear();
 
@@ -375,6 +372,13 @@ fn fill(source: &mut impl Read, chunk: &mut [u8]) -> std::io::Result<usize> {
         }
     }
     Ok(filled)
+}
+
+/// Whether text follows a carriage return in the first line. The parsers count only line feeds, so
+/// they would take such a file for a single line.
+fn has_bare_return(head: &[u8]) -> bool {
+    let line = head.iter().take_while(|byte| **byte != b'\n');
+    line.skip_while(|byte| **byte != b'\r').any(u8::is_ascii_graphic)
 }
 
 /// The error for content in none of the formats.

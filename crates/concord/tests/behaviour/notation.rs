@@ -125,11 +125,15 @@ fn jepsen_store_directories_are_searched() {
     assert!(output.code == 0 && output.out.contains("history.txt  (3 operations"), "{output:?}");
 }
 
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+    compressed.write_all(bytes).expect("gzip into memory");
+    compressed.finish().expect("gzip into memory")
+}
+
 #[test]
 fn reads_gzip_and_standard_input() {
-    let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-    compressed.write_all(KEYED.as_bytes()).expect("gzip into memory");
-    let compressed = compressed.finish().expect("gzip into memory");
+    let compressed = gzip(KEYED.as_bytes());
     let output = check("reading-gzip", "history.txt.gz", compressed, &["--model", "register"]);
     assert!(output.code == 0 && output.out.contains("3 operations"), "{output:?}");
 
@@ -167,15 +171,61 @@ const JSON: &str = r#"{"process":0,"type":"invoke","f":"write","value":"é"}
 {"process":1,"type":"ok","f":"read","value":"é"}
 "#;
 
+fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    text.encode_utf16().flat_map(to_bytes).collect()
+}
+
 #[test]
-fn reads_utf16_and_bare_carriage_returns() {
-    let little_endian: Vec<u8> = JSON.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let with_bom =
-        [&[0xfe, 0xff][..], &JSON.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>()];
-    for bytes in [little_endian, with_bom.concat(), JSON.replace('\n', "\r").into()] {
+fn byte_order_mark_selects_encoding() {
+    let text = format!("\u{feff}{JSON}");
+    let little_endian = utf16(&text, u16::to_le_bytes);
+    let compressed = gzip(&little_endian);
+    for bytes in [little_endian, compressed, utf16(&text, u16::to_be_bytes), text.into()] {
         let output = check("reading-text", "h.jsonl", bytes, &["--json"]);
         assert_eq!(output.json()[0]["operations"], 2, "{output:?}");
         assert_eq!(output.json()[0]["order"], serde_json::json!([[1, 3]]), "{output:?}");
+    }
+}
+
+// A damaged character would make a read return a value that was never written.
+#[test]
+fn utf16_is_decoded_across_chunks() {
+    let text = JSON.replace('é', &"é漢🙂".repeat(100_000));
+    let bytes = utf16(&format!("\u{feff}{text}"), u16::to_le_bytes);
+    let output = check("reading-chunks", "h.jsonl", bytes, &["--model", "register"]);
+    assert!(output.code == 0 && output.out.contains("2 operations"), "{output:?}");
+}
+
+#[test]
+fn other_encodings_are_rejected_with_file_and_line() {
+    let latin1 = JSON.replacen('é', "e", 2).chars().map(|letter| letter as u8).collect();
+    for (bytes, line) in [
+        (utf16(JSON, u16::to_le_bytes), "line 1"),
+        (utf16(JSON, u16::to_be_bytes), "line 1"),
+        (latin1, "line 4"),
+    ] {
+        let output = check("reading-encodings", "h.jsonl", bytes, &[]);
+        assert_eq!(output.code, 2, "{output:?}");
+        assert!(output.err.contains("h.jsonl") && output.err.contains(line), "{output:?}");
+    }
+}
+
+#[test]
+fn bare_carriage_returns_are_rejected() {
+    // The comment would hide the invalid read.
+    let exercise = "A: w(x,1) # first\rB: r(x,2)\n";
+    for (text, error) in [
+        (JSON.replace('\n', "\r"), "h.txt: line 1 ends in \\r alone"),
+        (KEYED.replace('\n', "\r"), "h.txt: line 1 ends in \\r alone"),
+        (exercise.to_owned(), "h.txt: line 1 ends in \\r alone"),
+        (format!("A: w(y,1)\n{exercise}"), "h.txt: line 2"),
+    ] {
+        let dir = temp_dir("reading-returns");
+        std::fs::write(dir.join("h.txt"), text).expect("a test file");
+        for path in ["h.txt", "."] {
+            let output = concord(&dir, &["check", path]);
+            assert!(output.code == 2 && output.err.contains(error), "{path}: {output:?}");
+        }
     }
 }
 
