@@ -2,6 +2,7 @@
 //!
 //! Widths are those on the screen: a Chinese character takes two columns, a combining accent none.
 
+use concord_models::explore::wrap;
 use planner::text::cut;
 use unicode_width::UnicodeWidthStr;
 
@@ -95,21 +96,8 @@ pub(super) fn wrapped(text: &str, indent: usize) -> String {
 /// Wraps text at `width_max` columns, and indents each line by `indent` spaces.
 pub(super) fn wrapped_at(text: &str, indent: usize, width_max: usize) -> String {
     let width = width_max.saturating_sub(indent).max(20);
-    let (mut lines, mut line, mut used) = (Vec::new(), String::new(), 0);
-    for word in text.split_whitespace() {
-        let length = word.width();
-        if used > 0 && used + 1 + length > width {
-            lines.push(std::mem::take(&mut line));
-            used = 0;
-        }
-        if used > 0 {
-            line.push(' ');
-            used += 1;
-        }
-        line.push_str(word);
-        used += length;
-    }
-    lines.push(line);
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let lines = wrap(&words.join(" "), width);
 
     let margin = " ".repeat(indent);
     let lines: Vec<String> = lines.iter().map(|line| format!("{margin}{line}")).collect();

@@ -1,18 +1,16 @@
 //! Word wrapping for counterexample traces and reports.
 
-/// Wraps text at spaces into lines of at most `width` characters. Longer words are not split.
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
+/// Wraps text at spaces into lines of at most `width` columns. Longer words are not split.
 pub fn wrap(text: &str, width: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + 1 + word.chars().count() <= width => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines
+    // The defaults depend on the features of `textwrap`, which another crate may enable.
+    let options = Options::new(width)
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
+        .word_separator(WordSeparator::AsciiSpace)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::wrap(text, options).into_iter().map(String::from).collect()
 }
 
 /// Wraps each line of a text to 100 columns, and indents its continuation by `indent` spaces.
