@@ -28,26 +28,8 @@ pub(crate) fn nearest<'a>(word: &str, words: impl Iterator<Item = &'a str>) -> S
 
 /// The edit distance, counting insertions, deletions, substitutions and adjacent transpositions.
 fn distance(one: &str, other: &str) -> usize {
-    let one: Vec<char> = one.to_lowercase().chars().take(WORD_MAX).collect();
-    let other: Vec<char> = other.to_lowercase().chars().take(WORD_MAX).collect();
-    let mut before: Vec<usize> = Vec::new();
-    let mut above: Vec<usize> = (0..=other.len()).collect();
-    for (row, letter) in one.iter().enumerate() {
-        let mut current = vec![row + 1];
-        for (column, second) in other.iter().enumerate() {
-            let mut least = (above[column] + usize::from(letter != second))
-                .min(above[column + 1] + 1)
-                .min(current[column] + 1);
-            let is_transposed =
-                row > 0 && column > 0 && *letter == other[column - 1] && one[row - 1] == *second;
-            if is_transposed {
-                least = least.min(before[column - 1] + 1);
-            }
-            current.push(least);
-        }
-        before = std::mem::replace(&mut above, current);
-    }
-    above.last().copied().unwrap_or(0)
+    let compared = |word: &str| word.to_lowercase().chars().take(WORD_MAX).collect::<String>();
+    strsim::osa_distance(&compared(one), &compared(other))
 }
 
 #[cfg(test)]
