@@ -1,22 +1,12 @@
 //! Checks the README's images against their base64 copies for rustdoc, and against its example.
 
-fn base64(bytes: &[u8]) -> String {
-    let digits: Vec<char> =
-        ('A'..='Z').chain('a'..='z').chain('0'..='9').chain(['+', '/']).collect();
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let byte = |index| usize::from(chunk.get(index).copied().unwrap_or(0));
-        let bits = byte(0) << 16 | byte(1) << 8 | byte(2);
-        let digit = |index: usize| digits[bits >> (18 - 6 * index) & 63];
-        text.extend((0..4).map(|index| if index <= chunk.len() { digit(index) } else { '=' }));
-    }
-    text
-}
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 #[test]
 fn embedded_plot_is_up_to_date() {
     let svg = include_str!("../../merge.svg").replace("\r\n", "\n");
-    let is_current = include_str!("../../merge.svg.base64").trim_end() == base64(svg.as_bytes());
+    let is_current =
+        include_str!("../../merge.svg.base64").trim_end() == BASE64_STANDARD.encode(svg);
     assert!(is_current, "in crates/clocks, run: base64 -w0 merge.svg > merge.svg.base64");
 }
 
@@ -24,7 +14,7 @@ const DIAGRAM: &str = include_str!("../../docs/events.svg");
 
 #[test]
 fn embedded_diagram_is_up_to_date() {
-    let encoded = base64(DIAGRAM.replace("\r\n", "\n").as_bytes());
+    let encoded = BASE64_STANDARD.encode(DIAGRAM.replace("\r\n", "\n"));
     let is_current = include_str!("../../docs/events.svg.base64").trim_end() == encoded;
     assert!(is_current, "in crates/clocks/docs, run: base64 -w0 events.svg > events.svg.base64");
 }

@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use concord_models::lessons::Lesson;
 use expect_test::expect_file;
 use simulator::diagram::space_time::Excerpt;
@@ -18,30 +19,12 @@ fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {
 /// Checks both files of a picture. Their stem is also the label of the link.
 fn check_files(crate_name: &str, stem: &str, svg: &str) {
     assert!(svg.len() < 12 << 10, "{} bytes", svg.len());
-    let link = format!("[{stem}]: data:image/svg+xml;base64,{}\n", base64(svg.as_bytes()));
+    let link = format!("[{stem}]: data:image/svg+xml;base64,{}\n", BASE64_STANDARD.encode(svg));
 
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(crate_name).join("docs");
     for (extension, text) in [("svg", svg), ("rustdoc", &link)] {
         expect_file![docs.join(stem).with_extension(extension)].assert_eq(text);
     }
-}
-
-/// RFC 4648, section 4.
-fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in bytes.chunks(3) {
-        let bits = (0..3).fold(0, |bits, at| bits << 8 | usize::from(*chunk.get(at).unwrap_or(&0)));
-        let digit = |at: usize| char::from(DIGITS[bits >> (18 - 6 * at) & 63]);
-        text.extend((0..4).map(|at| if at <= chunk.len() { digit(at) } else { '=' }));
-    }
-    text
-}
-
-#[test]
-fn base64_matches_rfc_test_vectors() {
-    let encoded = ["f", "fo", "foobar"].map(|text| base64(text.as_bytes()));
-    assert_eq!(encoded, ["Zg==", "Zm8=", "Zm9vYmFy"]);
 }
 
 #[test]
