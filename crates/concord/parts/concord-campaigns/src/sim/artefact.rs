@@ -283,10 +283,10 @@ mod tests {
         assert_eq!(artefact.states.len(), artefact.shown.nodes as usize);
         assert!(artefact.states.iter().all(|state| state.contains("members")));
 
-        let file = std::env::temp_dir().join(format!("concord-test-{}.json", std::process::id()));
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let file = dir.path().join("replay.json");
         artefact.write(&file).expect("write the replay file");
         let read = Artefact::read(&file).expect("read the replay file");
-        std::fs::remove_file(&file).expect("remove the replay file");
         let again = replay_of(&read, Drawn::text(0)).expect("the replay runs");
         assert!(again.is_same);
         assert_eq!(again.run.outcome.violation.as_ref(), Some(&artefact.violation));
