@@ -606,10 +606,8 @@ impl Clients {
     ) -> Result<(), Violation> {
         match &event {
             Event::Published(publications) => {
-                self.model
-                    .borrow_mut()
-                    .situations
-                    .add(coverage::MESSAGE, publications.len() as u64);
+                let count = publications.len() as u64;
+                self.model.borrow_mut().situations.add(coverage::MESSAGE, count);
                 self.messages.on_publications(node, publications)?;
             }
             Event::Missed => self.messages.forget(node),
