@@ -267,16 +267,19 @@ impl Serve {
 
         let config = ServerConfig {
             runtime,
-            node: self.node_config(&topology)?,
+            node: self.node_config(&topology)?.naming(naming.clone()),
             members: members.clone(),
             listener: clients,
             password,
             clients_max: self.clients(),
         };
-        let mut contacts = Contacts::new(naming.clone());
+        let mut contacts = Contacts::new(naming);
         let exit_error =
             |error: &Error, contacts: &Contacts| self.exit_error(error, &topology.own, contacts);
-        let server = Server::start_with_names(config, tls.cloned(), naming);
+        let server = match tls {
+            Some(tls) => Server::start_with_tls(config, tls.clone()),
+            None => Server::start(config),
+        };
         let server = server.map_err(|error| exit_error(&error, &contacts))?;
         let mut admitted = bootstrap.map(|bootstrap| self.admitted(bootstrap, own.id));
         contacts.refresh(&server);

@@ -132,7 +132,7 @@ impl Contacts {
             return;
         }
         self.refreshed = Some(Instant::now());
-        if let Some(mut logged) = server.runtime().inspect(Node::endpoints) {
+        if let Some(mut logged) = server.runtime().inspect(Node::addresses) {
             logged.retain(|it| self.naming.endpoints.iter().all(|listed| listed.id() != it.id()));
             self.logged = logged;
         }

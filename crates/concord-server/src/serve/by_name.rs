@@ -104,7 +104,7 @@ impl Admitted {
         let members = self.controller.members();
         let new = members.iter().filter(|member| !self.members.contains(member));
         new.filter_map(|(id, text)| Endpoint::parse(*id, text))
-            .for_each(|endpoint| server.introduce_endpoint(endpoint));
+            .for_each(|endpoint| server.introduce(endpoint));
         self.members = members;
 
         if self.is_joining && self.controller.has_joined() {

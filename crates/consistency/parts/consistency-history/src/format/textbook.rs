@@ -124,8 +124,14 @@ pub(super) fn line(
     }
 
     // The whole line is requested first, so the result does not depend on the end of a chunk.
-    let length = cursor.rest_of_line().len();
-    let end = cursor.offset().saturating_add(length);
+    let text = cursor.rest_of_line();
+    if let Some(length) = text.trim_end().find('\r') {
+        // A comment would hide the next steps, and two steps could become one transaction.
+        let offset = cursor.offset().saturating_add(length);
+        return Err(cursor.error(offset, "a line break \\n, not \\r alone"));
+    }
+
+    let end = cursor.offset().saturating_add(text.len());
     let line = cursor.line(cursor.offset());
     let mut parser = Parser { cursor, end, line, column: 0, blanks: 0, progress, context };
 
