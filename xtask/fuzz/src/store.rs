@@ -34,7 +34,7 @@ pub struct Store {
 
 impl Default for Store {
     fn default() -> Self {
-        Self::with_version(Machine::newest().rules().0)
+        Self::with_version(Machine::newest().cluster_version())
     }
 }
 

@@ -164,7 +164,7 @@ impl Node {
             }
         }
 
-        if actions.compares && self.machine().rules().0 >= V5 {
+        if actions.compares && self.machine().cluster_version() >= V5 {
             self.blocked.submit_own(calls());
         }
         // Naming the successor makes the transfer request harmless if it reaches the next leader.

@@ -116,7 +116,7 @@ impl Collector {
         if scripts + transactions > 0 && self.next_warning <= cx.now() {
             self.next_warning = cx.now() + WARNING_INTERVAL;
             let subject = if transactions > 0 { "transaction" } else { "script" };
-            let budget = match machine.rules().0 >= V5 {
+            let budget = match machine.cluster_version() >= V5 {
                 true => machine.settings().script_steps.to_string(),
                 false => format!("not in force before cluster version {V5}"),
             };

@@ -38,7 +38,8 @@ impl Clients {
     fn with(config: impl Fn(NodeId) -> NodeConfig) -> Self {
         let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
         let is_upgraded = |cluster: &Cluster<Node>, id| {
-            cluster.process(id).unwrap().machine().rules().0 == Machine::newest().rules().0
+            cluster.process(id).unwrap().machine().cluster_version()
+                == Machine::newest().cluster_version()
         };
         cluster.run_until(|cluster| IDS.iter().all(|&id| is_upgraded(cluster, id))).unwrap();
         Self { cluster, last: 0, replies: BTreeMap::new() }

@@ -155,7 +155,7 @@ fn assert_snapshot_preserves_digest(store: &Store, context: &str) {
     let mut restarted = reloaded(store);
     assert_eq!(restarted.machine.digest(), original.machine.digest(), "{context}");
 
-    let newest = Machine::newest().rules().0.to_string();
+    let newest = Machine::newest().cluster_version().to_string();
     original.text(&["RULES", &newest, "1"]);
     restarted.text(&["RULES", &newest, "1"]);
     for copy in [restarted, reloaded(&original)] {
@@ -169,7 +169,7 @@ fn snapshot_preserves_digest_at_every_version() {
     let recorded = [RECORDED, RECORDED_TYPES, RECORDED_STREAMS].into_iter().flat_map(str::lines);
     let recorded: Vec<_> = recorded.filter_map(|line| line.strip_prefix("> ")).map(words).collect();
 
-    for version in 0..=Machine::newest().rules().0 {
+    for version in 0..=Machine::newest().cluster_version() {
         let mut store = if version == 0 {
             Store { machine: Machine::default(), ..Store::new() }
         } else {

@@ -74,7 +74,10 @@ fn make_leader(cluster: &mut Cluster<Node>, id: NodeId) {
 #[test]
 fn ttl_is_stable_across_skewed_leaders() {
     let mut cluster = cluster([0, 400, -400]);
-    assert!(IDS.iter().all(|&id| node(&cluster, id).machine().rules().0 == Node::CLUSTER_VERSION));
+    assert!(
+        IDS.iter()
+            .all(|&id| node(&cluster, id).machine().cluster_version() == Node::CLUSTER_VERSION)
+    );
     make_leader(&mut cluster, IDS[0]);
     execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "60000"]);
 
@@ -229,7 +232,7 @@ fn log_uses_wall_clock_until_upgrade() {
 
     execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "3600000"]);
     let machine = node(&cluster, IDS[0]).machine();
-    assert_eq!((machine.rules().0, machine.time_ms() / 10_000), (0, BEGIN / 10));
+    assert_eq!((machine.cluster_version(), machine.time_ms() / 10_000), (0, BEGIN / 10));
 
     // Once all nodes are up, the cluster upgrades, and log time continues from the last timestamp.
     cluster.restart(IDS[2]).unwrap();
@@ -237,7 +240,7 @@ fn log_uses_wall_clock_until_upgrade() {
     IDS.into_iter().for_each(|id| cluster.set_wall(id, wall(0, 9)));
     let left = number(&execute(&mut cluster, IDS[1], &["PTTL", "lock"]));
     assert!(left > HOUR.as_millis() as i64 - 10_000, "{left} ms left");
-    assert_eq!(node(&cluster, IDS[0]).machine().rules().0, Node::CLUSTER_VERSION);
+    assert_eq!(node(&cluster, IDS[0]).machine().cluster_version(), Node::CLUSTER_VERSION);
 }
 
 // `SUBSCRIBE` and backups begin with this read, which the log cannot execute.

@@ -18,7 +18,7 @@ impl Queue {
         let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
         let rules = <Node as transport::environment::Managed>::CLUSTER_VERSION;
         let is_upgraded = |cluster: &Cluster<Node>| {
-            IDS.iter().all(|&id| cluster.process(id).unwrap().machine().rules().0 == rules)
+            IDS.iter().all(|&id| cluster.process(id).unwrap().machine().cluster_version() == rules)
         };
         cluster.run_until(is_upgraded).unwrap();
         Self { cluster, requests: 0 }

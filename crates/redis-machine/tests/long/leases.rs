@@ -112,7 +112,7 @@ struct VersionObserver(UsesLogTime);
 
 impl Observer<Node> for VersionObserver {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        let version = cluster.process(node).map_or(0, |node| node.machine().rules().0);
+        let version = cluster.process(node).map_or(0, |node| node.machine().cluster_version());
         self.0.set(self.0.get() || version >= 2);
         Ok(())
     }

@@ -55,6 +55,8 @@ mod values;
 mod waits;
 mod zset;
 
+use std::num::NonZeroU64;
+
 use raft_core::Index;
 use redis_types::{Error, WRONG_TYPE, hash};
 
@@ -153,7 +155,7 @@ impl Machine {
     /// ```
     /// # use redis_commands as redis_machine;
     /// use redis_machine::Machine;
-    /// assert!(Machine::newest().rules().0 > Machine::default().rules().0);
+    /// assert!(Machine::newest().cluster_version() > Machine::default().cluster_version());
     /// ```
     #[must_use]
     pub fn newest() -> Self {
@@ -185,16 +187,16 @@ impl Machine {
         let before = self.keys.meter.used();
         for mut call in calls.iter() {
             let steps = self.keys.meter.used() - before;
-            if steps > entry::ENTRY_STEPS && self.rules().0 >= V5 {
+            if steps > entry::ENTRY_STEPS && self.cluster_version() >= V5 {
                 replies.extend_from_slice(POSTPONED);
                 continue;
             }
             let mut out = Replies::new(replies, calls.protocol());
-            if call[0] == b"POSITION" && self.rules().0 >= V3 {
+            if call[0] == b"POSITION" && self.cluster_version() >= V3 {
                 out.integer(self.applied.0 as i64);
                 continue;
             }
-            if call == [SETTINGS] && self.rules().0 >= V5 {
+            if call == [SETTINGS] && self.cluster_version() >= V5 {
                 self.keys.settings.report(&mut out);
                 continue;
             }
@@ -241,12 +243,17 @@ impl Machine {
         &self.members
     }
 
-    /// Returns the cluster version in force and the random cluster ID. Both are zero until the log
-    /// sets the first version.
+    /// Returns the cluster version in force. It is zero until the log sets the first version.
     #[must_use]
     #[inline]
-    pub const fn rules(&self) -> (u32, u64) {
-        (self.members.rules, self.members.cluster)
+    pub const fn cluster_version(&self) -> u32 {
+        self.members.rules
+    }
+
+    /// Returns the random cluster ID, which the log sets together with the first version.
+    #[must_use]
+    pub const fn cluster_id(&self) -> Option<NonZeroU64> {
+        NonZeroU64::new(self.members.cluster)
     }
 
     /// Returns the machine's clock: the greatest timestamp of an applied entry.
@@ -411,7 +418,7 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
 /// rejects the command, as earlier releases do.
 const fn check(spec: &CommandSpec, call: Args<'_>, keys: &Keyspace) -> Done {
     match () {
-        () if spec.rules() > keys.rules() => Err(NOT_BEGUN),
+        () if spec.cluster_version() > keys.rules() => Err(NOT_BEGUN),
         () if !spec.takes(call.len()) => Err(WRONG_COUNT),
         () => Ok(()),
     }

@@ -81,7 +81,7 @@ fn node_status(node: &crate::Node) -> NodeStatus {
         learners: raft.members().map_or(Vec::new(), |members| members.learners().to_vec()),
         readiness: probes::readiness(node),
         snapshots: node.snapshots(),
-        rules: machine.rules().0,
+        rules: machine.cluster_version(),
         totals: node.totals().clone(),
         is_comparing: node.is_comparing(),
         comparisons: node.comparisons().to_vec(),

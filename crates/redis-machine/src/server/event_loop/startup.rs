@@ -44,8 +44,9 @@ impl Progress {
             (false, true) => Self::Missing(runtime.awaited()),
             (true, true) => Self::Ready,
             (true, false) => {
-                let state =
-                    |node: &Node| (node.machine().rules().0, node.machine().keys_len() == 0);
+                let state = |node: &Node| {
+                    (node.machine().cluster_version(), node.machine().keys_len() == 0)
+                };
                 match runtime.inspect(state) {
                     Some((version, is_empty)) if version < Node::CLUSTER_VERSION => {
                         Self::Upgrading { version, is_empty }
@@ -136,7 +137,7 @@ impl StartupQueue {
 fn needed_version(request: &Request) -> u32 {
     let needed = request.calls.names().filter_map(|name| match name {
         SETTINGS => Some(V5),
-        _ => find_command(name).map(CommandSpec::rules),
+        _ => find_command(name).map(CommandSpec::cluster_version),
     });
     needed.max().unwrap_or(0)
 }

@@ -88,15 +88,15 @@ impl CommandSpec {
         }
     }
 
-    /// Returns the [cluster version](crate::Machine::rules) that introduced the command. Under an
+    /// Returns the [cluster version](crate::Machine::cluster_version) that introduced the command. Under an
     /// earlier version, every node rejects it.
     ///
     /// ```
     /// # use redis_commands::find_command;
-    /// assert_eq!(find_command(b"SET").unwrap().rules(), 0);
+    /// assert_eq!(find_command(b"SET").unwrap().cluster_version(), 0);
     /// ```
     #[must_use]
-    pub const fn rules(&self) -> u32 {
+    pub const fn cluster_version(&self) -> u32 {
         self.rules
     }
 

@@ -89,7 +89,7 @@ impl Application for Server {
     }
 
     fn retires_ids(node: &Node) -> bool {
-        node.machine().rules().0 >= 7
+        node.machine().cluster_version() >= 7
     }
 
     fn is_handing_over(node: &Node) -> bool {

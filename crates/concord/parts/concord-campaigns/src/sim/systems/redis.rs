@@ -118,7 +118,11 @@ impl System for Redis {
     fn details(node: &Node) -> Option<String> {
         let members = concord_harness::raft_checks::membership(node.raft());
         let machine = node.machine();
-        Some(format!("{members}  version {}  applied {}", machine.rules().0, machine.applied()))
+        Some(format!(
+            "{members}  version {}  applied {}",
+            machine.cluster_version(),
+            machine.applied()
+        ))
     }
 
     fn verdict(mut outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {

@@ -118,7 +118,7 @@ impl Host for Commands<'_> {
         steps_left: u64,
     ) -> Result<u64, Error> {
         let name = arguments.first().copied().unwrap_or_default();
-        let spec = find_command(name).filter(|spec| spec.rules() <= self.keys.rules());
+        let spec = find_command(name).filter(|spec| spec.cluster_version() <= self.keys.rules());
         let spec = spec.ok_or("ERR Unknown Redis command called from script")?;
         if !spec.takes(arguments.len()) {
             return Err("ERR Wrong number of args calling Redis command from script");

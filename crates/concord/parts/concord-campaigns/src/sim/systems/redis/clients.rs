@@ -215,7 +215,7 @@ impl Clients {
             self.generator.wall_ms =
                 machine.time_ms().saturating_add_signed(machine.wall_ahead_ms());
             let is_blocked = |it: &&usize| matches!(model.requests[**it].kind, Kind::Blocking(_));
-            (machine.rules().0, model.pending.iter().filter(is_blocked).count())
+            (machine.cluster_version(), model.pending.iter().filter(is_blocked).count())
         };
 
         if version == 0 && self.model.borrow().machine.keys_len() == 0 {

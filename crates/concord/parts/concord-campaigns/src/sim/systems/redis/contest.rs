@@ -50,8 +50,8 @@ impl LockContention {
             lock_requests: vec![],
             grants: vec![],
         };
-        let is_ready =
-            model.machine.rules().0 >= EXACT_VERSION && model.members.iter().all(is_current);
+        let is_ready = model.machine.cluster_version() >= EXACT_VERSION
+            && model.members.iter().all(is_current);
         is_ready.then_some(check)
     }
 

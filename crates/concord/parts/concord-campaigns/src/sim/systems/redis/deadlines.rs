@@ -78,7 +78,7 @@ impl Deadlines {
     /// deadlines are durations.
     pub(super) fn adopt(&mut self, entry: &Entry<'_>, machine: &Machine) {
         self.clock.wall_ahead_ms = machine.wall_ahead_ms();
-        self.clock.cluster_version = machine.rules().0.into();
+        self.clock.cluster_version = machine.cluster_version().into();
         for key in Key::all() {
             self.possible[key.0].clear();
             self.possible[key.0].push(match entry.after[key].expiry {

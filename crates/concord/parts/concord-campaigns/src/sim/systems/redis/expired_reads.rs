@@ -85,7 +85,7 @@ impl ExpiredReads {
         if raft.term() > self.term {
             *self = Self { term: raft.term(), ..Self::default() };
         }
-        if node.machine().rules().0 < EXACT_VERSION {
+        if node.machine().cluster_version() < EXACT_VERSION {
             return Ok(());
         }
 

@@ -82,7 +82,7 @@ impl Leases {
         is_last: bool,
         now: Time,
     ) -> Result<(), Violation> {
-        if machine.rules().0 < MONOTONIC_VERSION {
+        if machine.cluster_version() < MONOTONIC_VERSION {
             return Ok(());
         }
 

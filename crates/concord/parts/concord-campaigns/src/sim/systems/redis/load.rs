@@ -40,7 +40,7 @@ impl Load {
     /// The request kinds that the run enables and that its cluster version is known to support.
     pub(super) fn kinds(features: &Features, model: &Model) -> Vec<Self> {
         let mut kinds = vec![Self::Read, Self::Write];
-        if model.machine.rules().0 >= EXACT_VERSION {
+        if model.machine.cluster_version() >= EXACT_VERSION {
             kinds.extend(features.transactions.then_some(Self::Transaction));
             kinds.extend(features.scripts.then_some(Self::Script));
             kinds.extend(features.blocking.then_some(Self::Blocking));
@@ -89,7 +89,7 @@ pub(super) fn running(features: &Features, cx: &WorkloadContext<'_, Node>) -> Ve
 /// the log grows until the upgrade.
 fn has_oversized_snapshot(machine: &Machine, layout: Layout) -> bool {
     let is_oversized = |command: Command| command.weight_bytes() > COMMAND_BYTES_MAX;
-    machine.rules().0 < 5 && machine.snapshot().with_layout(layout).any(is_oversized)
+    machine.cluster_version() < 5 && machine.snapshot().with_layout(layout).any(is_oversized)
 }
 
 #[cfg(test)]

@@ -231,7 +231,7 @@ impl Model {
         mut before: impl FnMut() -> Machine,
     ) -> Result<Option<usize>, Violation> {
         let mut reply = Vec::new();
-        let is_exact = self.machine.rules().0 >= EXACT_VERSION;
+        let is_exact = self.machine.cluster_version() >= EXACT_VERSION;
         self.machine.apply(index, command, Some(&mut reply));
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
         self.check_effects(command, &calls, &reply, is_exact, &mut before)?;

@@ -152,13 +152,14 @@ impl Replicas {
             let (before, index) = (model.index, model.index.next());
             (model.index, model.last_commit) = (index, cluster.now());
             if let Some(Some(command)) = log.command(index) {
-                let version = model.machine.rules().0;
+                let version = model.machine.cluster_version();
                 let request = model.apply(index, command, || self.past.at(before, log).clone())?;
                 let tracked = request.map(|request| &model.requests[request]);
                 let sent = tracked.filter(|it| it.kind == Kind::Write).map(|it| it.sent);
                 let is_last = node.raft().log().last().index == index;
                 self.leases.on_entry(&model.machine, sent, is_last, cluster.now())?;
-                let is_upgrade = self.is_old && (1..model.machine.rules().0).contains(&version);
+                let is_upgrade =
+                    self.is_old && (1..model.machine.cluster_version()).contains(&version);
                 model.situations.add(coverage::UPGRADE, is_upgrade.into());
             }
 
@@ -186,7 +187,8 @@ impl Replicas {
         let expected = self.past.at(state.applied(), self.checker.committed());
         // Before the first cluster version, the snapshot of an empty store has no command that
         // could carry the time. The formats of that version are fixed, so the run ends here.
-        let is_blank = |machine: &Machine| machine.rules().0 == 0 && machine.keys_len() == 0;
+        let is_blank =
+            |machine: &Machine| machine.cluster_version() == 0 && machine.keys_len() == 0;
         if is_blank(state) && is_blank(expected) {
             self.model.borrow_mut().has_lost_time |= rule == "divergence" && state != expected;
             return Ok(());
