@@ -17,7 +17,7 @@
 use strategy::search::{Better, dominators};
 
 use crate::error::PlanError;
-use crate::outcome::{Answered, Outcome, Percentiles};
+use crate::outcome::{Answered, Freshness, Outcome, Percentiles};
 use crate::plan::{Candidate, Kind, Plan};
 
 /// The number of compared metrics.
@@ -145,8 +145,8 @@ fn metrics(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; METRIC_C
         holds(candidate.quorums_intersect()),
         holds(candidate.kind.is_linearizable()),
         holds(candidate.kind != Kind::Lease),
-        holds(facts.fresh_reads == "yes"),
-        holds(facts.fresh_reads != "no"),
+        holds(facts.fresh_reads == Freshness::Always),
+        holds(facts.fresh_reads != Freshness::NotGuaranteed),
         count(facts.write_durability),
         count(facts.write_zone_durability),
         // The number of failures that the strategy must tolerate.

@@ -7,7 +7,7 @@
 use quorum::{Expression, ExpressionError};
 use transport::NodeId;
 
-use crate::outcome::{Answered, Facts, Failure, ZoneCut};
+use crate::outcome::{Answered, Facts, Failure, Freshness, ZoneCut};
 use crate::plan::{Candidate, Kind, Plan};
 
 /// The maximum size of a zone for the brute-force check that its local quorums intersect.
@@ -21,7 +21,7 @@ pub(crate) fn facts(
 ) -> (Failure, Facts) {
     let failure = failure(plan, candidate, unknown);
     let zone_of = |node: &NodeId| plan.nodes.get(node.0 as usize).and_then(|node| node.zone);
-    let mut facts = Facts { fresh_reads: fresh(plan, candidate).to_owned(), ..Facts::default() };
+    let mut facts = Facts { fresh_reads: fresh(plan, candidate), ..Facts::default() };
     if is_fresh_in_each_zone(plan, candidate) {
         facts.resilience_within_zone = local_resilience(plan, candidate);
     }
@@ -85,16 +85,14 @@ fn follower_resilience(writes: &Expression<NodeId>, leader: NodeId) -> Option<us
 }
 
 /// Whether a read sees every write that was acknowledged before it.
-fn fresh(plan: &Plan, candidate: &Candidate) -> &'static str {
+fn fresh(plan: &Plan, candidate: &Candidate) -> Freshness {
     match candidate.kind {
-        Kind::Leader | Kind::Register | Kind::Chain => "yes",
-        Kind::Lease => "yes, unless a clock runs faster than the lease allows for",
-        Kind::InSync => "yes, unless a leader that was replaced still answers",
-        _ if candidate.quorums_intersect() => "yes, unless the clocks of writers disagree",
-        _ if is_fresh_in_each_zone(plan, candidate) => {
-            "within a zone; writes of other zones arrive later"
-        }
-        _ => "no",
+        Kind::Leader | Kind::Register | Kind::Chain => Freshness::Always,
+        Kind::Lease => Freshness::UnlessClockDrifts,
+        Kind::InSync => Freshness::UnlessLeaderIsDeposed,
+        _ if candidate.quorums_intersect() => Freshness::UnlessClocksDisagree,
+        _ if is_fresh_in_each_zone(plan, candidate) => Freshness::WithinZone,
+        _ => Freshness::NotGuaranteed,
     }
 }
 

@@ -12,6 +12,8 @@ mod evaluate;
 
 mod facts;
 
+mod freshness;
+
 pub mod outcome;
 pub use outcome::Outcome;
 

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+pub use crate::freshness::Freshness;
+
 /// All metrics and guarantees of one candidate.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Outcome {
@@ -77,9 +79,9 @@ pub struct Outcome {
 /// Properties that follow from a candidate's quorums alone.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Facts {
-    /// Whether a read sees every previously acknowledged write: `yes`, `no`, or a condition.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub fresh_reads: String,
+    /// Whether a read sees every previously acknowledged write.
+    #[serde(skip_serializing_if = "Freshness::is_unknown")]
+    pub fresh_reads: Freshness,
     /// The number of nodes that can be lost permanently without losing an acknowledged write.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_durability: Option<usize>,

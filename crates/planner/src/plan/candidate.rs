@@ -39,7 +39,7 @@ const CANDIDATES_MAX: usize = 256;
 /// let candidate = Candidate::of_counts("fast", 3, 1, 1)?;
 /// let nodes = ["a", "b", "c"].map(Node::new).to_vec();
 /// let outcomes = Plan::new(nodes, vec![candidate])?.outcomes()?;
-/// assert_eq!(outcomes[0].facts.fresh_reads, "no");
+/// assert_eq!(outcomes[0].facts.fresh_reads, planner::outcome::Freshness::NotGuaranteed);
 /// # Ok::<(), planner::PlanError>(())
 /// ```
 #[derive(Clone, Debug)]

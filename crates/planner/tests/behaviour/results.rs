@@ -25,7 +25,8 @@ fn majority_resilience_matches_group_replication_manual() {
 fn reads_are_fresh_only_with_intersecting_quorums() {
     let (quorum, one) = (evaluate_sizes(3, 2, 2), evaluate_sizes(3, 1, 1));
     let fresh = "yes, unless the clocks of writers disagree";
-    assert_eq!((quorum.facts.fresh_reads.as_str(), one.facts.fresh_reads.as_str()), (fresh, "no"));
+    assert_eq!(quorum.facts.fresh_reads, fresh);
+    assert_eq!(one.facts.fresh_reads, "no");
 
     // W - 1 nodes can be lost without losing an acknowledged write.
     let kept = (quorum.facts.write_durability, one.facts.write_durability);
@@ -145,8 +146,8 @@ fn candidate_that_is_fresh_only_within_zones_does_not_dominate_fresh_one() {
     let outcomes = Plan::read("plan.toml", text).expect("a plan").outcomes().expect("no limits");
     let (local, global) = (&outcomes[0], &outcomes[1]);
 
-    assert!(local.facts.fresh_reads.starts_with("within a zone"), "{local:?}");
-    assert!(global.facts.fresh_reads.starts_with("yes"), "{global:?}");
+    assert!(local.facts.fresh_reads.to_string().starts_with("within a zone"), "{local:?}");
+    assert!(global.facts.fresh_reads.to_string().starts_with("yes"), "{global:?}");
     assert!(local.failure.read_resilience > global.failure.read_resilience);
     assert_eq!(global.dominated_by, [""; 0]);
 }
@@ -160,7 +161,7 @@ fn in_sync_replicas_do_not_dominate_lease() {
     let outcomes = Plan::read("plan.toml", text).expect("a plan").outcomes().expect("no limits");
 
     for outcome in &outcomes {
-        assert!(outcome.facts.fresh_reads.starts_with("yes, unless"), "{outcome:?}");
+        assert!(outcome.facts.fresh_reads.to_string().starts_with("yes, unless"), "{outcome:?}");
     }
     assert_eq!(outcomes[1].dominated_by, [""; 0]);
 }

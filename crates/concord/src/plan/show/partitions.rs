@@ -65,12 +65,7 @@ impl SideGroup<'_> {
 type Guarantees<'a> = (&'a str, Option<&'a str>);
 
 fn guarantees(row: Option<&PartitionRow>) -> Option<Guarantees<'_>> {
-    row.map(|row| (class(row), row.model.as_deref()))
-}
-
-/// The availability class, without the names of nodes.
-fn class(row: &PartitionRow) -> &str {
-    row.availability.split([' ', '{']).next().unwrap_or("")
+    row.map(|row| (row.availability.as_str(), row.model.as_deref()))
 }
 
 /// Pairs the read and write rows of each side.
@@ -137,7 +132,7 @@ pub(super) fn describe_split(rows: &[PartitionRow]) -> Option<String> {
     let needed = |operation: &str| {
         let splits = || rows.iter().filter(|row| row.kind == "split" && row.operation == operation);
         let nodes = |is_available: bool| {
-            let sides = splits().filter(move |row| (class(row) != "none") == is_available);
+            let sides = splits().filter(move |row| (row.availability != "none") == is_available);
             sides.map(|row| row.side.len())
         };
         match (nodes(false).max(), nodes(true).min()) {
@@ -162,8 +157,8 @@ pub(super) fn partitions(rows: &[PartitionRow], explain: bool) {
     let folded = folded(sides(rows));
     let cell = |row: Option<&PartitionRow>| {
         row.map(|row| match &row.model {
-            Some(model) => format!("{}, {model}", class(row)),
-            None => class(row).to_owned(),
+            Some(model) => format!("{}, {model}", row.availability),
+            None => row.availability.clone(),
         })
     };
     let each = || folded.iter();

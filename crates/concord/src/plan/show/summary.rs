@@ -2,7 +2,9 @@
 //! latency.
 
 use planner::Given;
-use planner::outcome::{Answered, Cost, LostRanges, Outcome, Percentiles, Timing, ZoneCut};
+use planner::outcome::{
+    Answered, Cost, Freshness, LostRanges, Outcome, Percentiles, Timing, ZoneCut,
+};
 use planner::text::rounded;
 
 /// Times with a smaller relative difference are shown as one.
@@ -15,7 +17,7 @@ const NEEDED_MAX: usize = 4;
 pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     let mut lines = Vec::new();
     let facts = &outcome.facts;
-    if !facts.fresh_reads.is_empty() {
+    if facts.fresh_reads != Freshness::Unknown {
         lines.push(format!("fresh reads: {}{}", facts.fresh_reads, visibility(outcome)));
     }
     if let Some(nodes) = facts.write_durability {

@@ -69,8 +69,7 @@ pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
         })
     };
     // The candidate's summary states the further conditions for fresh reads.
-    let intersect =
-        each().map(|outcome| outcome.facts.fresh_reads.split([',', ';']).next().map(str::to_owned));
+    let intersect = each().map(|outcome| Some(outcome.facts.fresh_reads.short().to_owned()));
     let name = each().map(|outcome| Some(outcome.name.clone()));
 
     lines(&[
