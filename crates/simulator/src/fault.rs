@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::SimulatorError;
-use crate::notes::Notes;
 
 /// A kind of fault. [`FaultSet`] parses its [name](Self::name), and [`FaultCounts`] prints it.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
@@ -227,44 +226,25 @@ impl fmt::Display for FaultSet {
 /// assert_eq!((counts.get(Fault::Crash), counts.get(Fault::Loss)), (2, 0));
 /// assert_eq!(counts.to_string(), "crash 2");
 /// ```
-#[derive(Clone, Copy, Default)]
-pub struct FaultCounts {
-    counts: [u64; Fault::EVERY.len()],
-    /// The notes of a campaign's report. They are merged, but not compared, printed or serialized.
-    pub(crate) notes: Notes,
-}
-
-impl PartialEq for FaultCounts {
-    fn eq(&self, other: &Self) -> bool {
-        self.counts == other.counts
-    }
-}
-
-impl Eq for FaultCounts {}
-
-impl fmt::Debug for FaultCounts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("FaultCounts").field(&self.counts).finish()
-    }
-}
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct FaultCounts([u64; Fault::EVERY.len()]);
 
 impl FaultCounts {
     /// Adds `times` to the count of `fault`.
     #[inline]
     pub const fn add(&mut self, fault: Fault, times: u64) {
-        self.counts[fault as usize] = self.counts[fault as usize].saturating_add(times);
+        self.0[fault as usize] = self.0[fault as usize].saturating_add(times);
     }
 
     /// Returns the number of times `fault` was injected.
     #[must_use]
     pub const fn get(&self, fault: Fault) -> u64 {
-        self.counts[fault as usize]
+        self.0[fault as usize]
     }
 
     /// Adds the counts of another run.
     pub fn merge(&mut self, other: &Self) {
         Fault::EVERY.into_iter().for_each(|fault| self.add(fault, other.get(fault)));
-        self.notes.merge(&other.notes);
     }
 
     /// Iterates over the faults that were injected at least once, with their counts.

@@ -1,8 +1,5 @@
 //! Notes: findings of a campaign that are printed with its report, but do not change its verdict.
 //!
-//! All fields of a report are public, so it cannot gain one. Its [`FaultCounts`] carry the notes,
-//! which is why they are `Copy`.
-//!
 //! *Remarks* are printed too, but are no notes: users assert that a correct protocol has none of those.
 
 use core::fmt;
@@ -12,7 +9,7 @@ use transport::NodeId;
 use crate::timeline::duration;
 use crate::{FaultCounts, FaultSet};
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Notes {
     /// The faults that the campaign should have injected.
     pub(crate) enabled: FaultSet,
@@ -33,13 +30,14 @@ pub(crate) struct Notes {
 }
 
 /// A message to a node that does not exist.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Misaddressed {
     pub(crate) from: NodeId,
     pub(crate) to: NodeId,
 }
 
 impl Notes {
+    #[cfg_attr(not(feature = "checker"), expect(dead_code, reason = "only campaigns have notes"))]
     pub(crate) fn merge(&mut self, other: &Self) {
         other.enabled.iter().for_each(|fault| self.enabled.insert(fault));
         self.stalled_seed = self.stalled_seed.or(other.stalled_seed);

@@ -17,6 +17,7 @@ use std::time::Duration;
 use transport::{Input, NodeId};
 
 use crate::configs::Configs;
+use crate::notes::Notes;
 use crate::queue::Queue;
 use crate::spin::SpinDetector;
 use crate::state::{Epilogue, Event, EventOf, Mark, SimState};
@@ -76,7 +77,7 @@ pub(crate) fn run_traced<P: Simulated>(
     observer: &mut dyn Observer<P>,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
-    let (mut outcome, mut rest) =
+    let (mut outcome, mut rest, _) =
         run_deferred(listener, setup, configs, workload, observer, tape, &|_| {})?;
     rest.flush(&mut outcome.timeline);
     Ok(outcome)
@@ -92,7 +93,7 @@ pub(crate) fn run_deferred<P: Simulated>(
     observer: &mut dyn Observer<P>,
     tape: Tape,
     settle: &dyn Fn(&mut Run<'_, P>),
-) -> Result<(Outcome, Deferred), SimulatorError> {
+) -> Result<(Outcome, Deferred, Notes), SimulatorError> {
     settings.check()?;
     let slow = environment.slow;
     slow.check()?;
@@ -142,6 +143,7 @@ pub(crate) fn run_deferred<P: Simulated>(
     run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
     let deferred = core::mem::take(&mut run.sim.engine.deferred);
     let outcome = run.take_outcome();
+    let notes = run.sim.engine.notes;
 
     if let Some(Epilogue { timer, is_checked: false }) = run.sim.engine.epilogue {
         run.observer = &mut no_observer;
@@ -149,7 +151,7 @@ pub(crate) fn run_deferred<P: Simulated>(
         // The verdict is final, so a panic only ends the epilogue. Its hook still prints it.
         let _ = catch_unwind(AssertUnwindSafe(|| run.epilogue(timer)));
     }
-    Ok((outcome, deferred))
+    Ok((outcome, deferred, notes))
 }
 
 /// A run in progress. Workload and observer are trait objects, so that the event loop is compiled

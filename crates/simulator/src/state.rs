@@ -9,7 +9,7 @@ use transport::{Effects, NodeId, Process, Recover};
 
 use crate::clock::Clock;
 use crate::network::{Network, Route};
-use crate::notes::Misaddressed;
+use crate::notes::{Misaddressed, Notes};
 use crate::queue::Queue;
 use crate::slow_steps::SlowStepState;
 use crate::stored_log::NodeLog;
@@ -206,7 +206,7 @@ impl<P: Process> Node<P> {
 
     pub(crate) fn end_pause(&mut self, engine: &mut Engine<P>) {
         if self.paused_by.take().is_some() {
-            let longest_ns = &mut engine.counts.notes.longest_pause_ns;
+            let longest_ns = &mut engine.notes.longest_pause_ns;
             *longest_ns = (engine.now_ns - self.paused_at_ns).max(*longest_ns);
         }
     }
@@ -232,6 +232,8 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) sync: Delay,
     pub(crate) slow_sync_ns: u64,
     pub(crate) counts: FaultCounts,
+    /// The lengths of the longest pause and partition.
+    pub(crate) notes: Notes,
     /// The number of delivered messages.
     pub(crate) messages: u64,
     pub(crate) timeline: Timeline,
@@ -380,8 +382,9 @@ impl<P: Simulated> Engine<P> {
         match &mut self.listener {
             Some(listener) => listener.on_trace(self.now_ns, traced),
             None => {
-                let lines = traced.lines(self.has_every_step).into_iter().flatten();
-                lines.for_each(|line| self.timeline.push(self.now_ns, line));
+                let entries =
+                    traced.entries(self.now_ns, self.has_every_step).into_iter().flatten();
+                entries.for_each(|entry| self.timeline.push_entry(entry));
             }
         }
     }
@@ -406,7 +409,7 @@ impl<P: Simulated> Engine<P> {
     /// Records the length of a partition that ends now.
     pub(crate) fn end_partition(&mut self, began_ns: Option<u64>) {
         let length_ns = began_ns.map_or(0, |began_ns| self.now_ns - began_ns);
-        let longest_ns = &mut self.counts.notes.longest_partition_ns;
+        let longest_ns = &mut self.notes.longest_partition_ns;
         *longest_ns = length_ns.max(*longest_ns);
     }
 
@@ -475,6 +478,7 @@ impl<P: Simulated> SimState<P> {
             sync: settings.sync,
             slow_sync_ns: plan.slow_sync_ns,
             counts,
+            notes: Notes::default(),
             messages: 0,
             timeline: Timeline::new(settings.timeline_max),
             deferred: Deferred::default(),

@@ -4,7 +4,7 @@ use core::fmt;
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
-use transport::Time;
+use transport::{NodeId, Time};
 
 /// One line of a [`Timeline`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -13,6 +13,33 @@ pub struct TimelineEntry {
     pub at_ns: u64,
     /// The description of the event.
     pub text: String,
+    /// What happened.
+    #[serde(default)]
+    pub kind: TimelineKind,
+    /// The node whose step the entry describes. Faults and notes have none.
+    #[serde(default)]
+    pub node: Option<NodeId>,
+}
+
+/// What a [`TimelineEntry`] describes.
+///
+/// ```
+/// use simulator::{Timeline, TimelineKind};
+/// let mut timeline = Timeline::new(4);
+/// timeline.push(0, "the operator adds n3".to_owned());
+/// assert!(timeline.entries().all(|entry| entry.kind == TimelineKind::Other));
+/// ```
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Hash, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum TimelineKind {
+    /// A fault, a note, a message, or an input other than a request.
+    #[default]
+    Other,
+    /// A node receives a client's request.
+    Request,
+    /// A node emits an event to its client.
+    Event,
 }
 
 impl fmt::Display for TimelineEntry {
@@ -53,9 +80,12 @@ impl Timeline {
         Self { entries_max, ..Self::default() }
     }
 
-    /// Adds an entry.
+    /// Adds an entry of the kind [`TimelineKind::Other`], without a node.
     pub fn push(&mut self, at_ns: u64, text: String) {
-        let entry = TimelineEntry { at_ns, text };
+        self.push_entry(TimelineEntry { at_ns, text, kind: TimelineKind::Other, node: None });
+    }
+
+    pub(crate) fn push_entry(&mut self, entry: TimelineEntry) {
         if self.first.len() < self.entries_max / 2 {
             self.first.push(entry);
             return;

@@ -3,8 +3,7 @@
 use transport::{Input, NodeId, Process, Token};
 
 use crate::network::Route;
-use crate::phrases::{EMITS, RECEIVES_REQUEST};
-use crate::{Fault, Simulated};
+use crate::{Fault, Simulated, TimelineEntry, TimelineKind};
 
 /// A trace event.
 pub(crate) enum TraceEvent<'a, P: Process> {
@@ -61,20 +60,32 @@ pub(crate) trait Listener<P: Process> {
 impl<P: Simulated> TraceEvent<'_, P> {
     /// The timeline entries for this event. Unless `has_every_step` is set, only requests and
     /// responses have entries.
-    pub(crate) fn lines(&self, has_every_step: bool) -> [Option<String>; 2] {
+    pub(crate) fn entries(&self, at_ns: u64, has_every_step: bool) -> [Option<TimelineEntry>; 2] {
+        use TimelineKind::{Event, Other, Request};
+
+        let entry = |kind, node: &u32, text| {
+            Some(TimelineEntry { at_ns, text, kind, node: Some(NodeId(*node)) })
+        };
         match self {
-            Self::Emitted { node, event } => [Some(format!("n{node}{EMITS}{event:?}")), None],
+            Self::Emitted { node, event } => {
+                [entry(Event, node, format!("n{node} emits {event:?}")), None]
+            }
             Self::Received { node, input: Input::Request(request) } if !has_every_step => {
-                [Some(format!("n{node}{RECEIVES_REQUEST}{request:?}")), None]
+                [entry(Request, node, format!("n{node} receives request {request:?}")), None]
             }
             _ if !has_every_step => [None, None],
-            Self::Received { node, input } => [Some(format!("n{node} takes {input:?}")), None],
+            Self::Received { node, input } => {
+                let kind = if matches!(input, Input::Request(_)) { Request } else { Other };
+                [entry(kind, node, format!("n{node} takes {input:?}")), None]
+            }
             Self::Sent { from, to, message, route } => {
                 let dropped = match route {
-                    Some(Route::Lost(fault)) => Some(format!("that message meets {fault}")),
+                    Some(Route::Lost(fault)) => {
+                        entry(Other, from, format!("that message meets {fault}"))
+                    }
                     _ => None,
                 };
-                [Some(format!("n{from} sends to {to}: {message:?}")), dropped]
+                [entry(Other, from, format!("n{from} sends to {to}: {message:?}")), dropped]
             }
             _ => [None, None],
         }

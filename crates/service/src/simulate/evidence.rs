@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use raft_core::status::{Peer, PeerState};
-use simulator::phrases::{EMITS, RECEIVES_REQUEST};
-use simulator::{Timeline, TimelineEntry};
+use simulator::{Timeline, TimelineEntry, TimelineKind};
 use transport::{NodeId, RequestId};
 
 use crate::server::Server;
@@ -54,6 +53,8 @@ pub(super) fn fold(timeline: &Timeline) -> String {
     let gap = timeline.last.front().filter(|_| timeline.omitted > 0).map(|next| TimelineEntry {
         at_ns: next.at_ns,
         text: format!("({} more)", timeline.omitted),
+        kind: TimelineKind::Other,
+        node: None,
     });
     if let Some(gap) = &gap {
         entries.insert(timeline.first.len(), gap);
@@ -62,7 +63,7 @@ pub(super) fn fold(timeline: &Timeline) -> String {
     let mut counts = BTreeMap::<String, usize>::new();
     let mut marked = Vec::new();
     for (position, entry) in entries.iter().enumerate() {
-        let pattern = client_pattern(&entry.text);
+        let pattern = client_pattern(entry);
         // After a new fault, the same request may have another meaning.
         if pattern.is_none() && !counts.contains_key(&entry.text) {
             counts.clear();
@@ -86,14 +87,22 @@ pub(super) fn fold(timeline: &Timeline) -> String {
 }
 
 /// Normalizes a request or event line by removing all digits outside its node name and payload.
-fn client_pattern(text: &str) -> Option<String> {
-    let (node, rest) = text.split_once(RECEIVES_REQUEST).or_else(|| text.split_once(EMITS))?;
+fn client_pattern(entry: &TimelineEntry) -> Option<String> {
+    let TimelineEntry {
+        kind: TimelineKind::Request | TimelineKind::Event,
+        node: Some(node),
+        text,
+        ..
+    } = entry
+    else {
+        return None;
+    };
 
     // With a request ID, the quoted text is a payload, whose digits distinguish the requests.
-    let has_id = without_digits(rest).contains(&without_digits(&format!("{:?}", RequestId(0))));
-    let (head, payload) = match rest.split_once('"') {
+    let has_id = without_digits(text).contains(&without_digits(&format!("{:?}", RequestId(0))));
+    let (head, payload) = match text.split_once('"') {
         Some(parts) if has_id => parts,
-        _ => (rest, ""),
+        _ => (text.as_str(), ""),
     };
     Some(format!("{node} {}{payload}", without_digits(head)))
 }

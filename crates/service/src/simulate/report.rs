@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use simulator::{FaultCounts, SimulationReport};
+use simulator::SimulationReport;
 
 use super::evidence;
 
@@ -59,7 +59,8 @@ pub struct Report {
     /// The replies by variant, under names such as `Ok(None)` or `Err(Expired)`.
     pub replies: BTreeMap<String, u64>,
     pub(super) has_set_timer: bool,
-    pub(super) faults: FaultCounts,
+    /// The faults and the notes of the main runs.
+    pub(super) campaigns: SimulationReport,
     pub(super) nondeterministic_seed: Option<u64>,
 }
 
@@ -76,9 +77,7 @@ impl Report {
             )
         });
 
-        // The fault counts of the campaigns carry their notes.
-        let campaigns = SimulationReport { faults: self.faults, ..SimulationReport::default() };
-        nondeterminism.into_iter().chain(campaigns.notes()).collect()
+        nondeterminism.into_iter().chain(self.campaigns.notes()).collect()
     }
 
     pub(super) fn add(&mut self, other: &Self) {
@@ -98,7 +97,7 @@ impl Report {
         self.overload_rejections += other.overload_rejections;
         self.timers_fired += other.timers_fired;
         self.has_set_timer |= other.has_set_timer;
-        self.faults.merge(&other.faults);
+        self.campaigns.merge(&other.campaigns);
 
         let tables = [(&mut self.commands, &other.commands), (&mut self.replies, &other.replies)];
         for (own, other) in tables {
@@ -139,7 +138,7 @@ impl fmt::Display for Report {
                 write!(f, "; {title}: {}", counts.join(", "))?;
             }
         }
-        write!(f, "; faults: {}", self.faults)?;
+        write!(f, "; faults: {}", self.campaigns.faults)?;
         self.notes().iter().try_for_each(|note| write!(f, "; note: {note}"))
     }
 }

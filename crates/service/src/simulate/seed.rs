@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use simulator::{Campaign, Environment, SimulationReport, SlowSteps, Specification};
+use simulator::{Campaign, Environment, SlowSteps, Specification};
 
 use super::clients::{Access, Clients, ServiceDefect};
 use super::operator::Operator;
@@ -110,15 +110,13 @@ impl<S: Simulated> Simulation<S> {
         if let Some((rule, detail)) = clients.defect.or(comparison.defect) {
             return Err(Violation { nodes, ..Violation::new(seed, rule, detail) });
         }
-        let result = result.map_err(|error| inconclusive(error.to_string()))?;
+        let mut result = result.map_err(|error| inconclusive(error.to_string()))?;
         let trace_hash = result.trace_hash();
-        let notes = result.notes();
-        let SimulationReport { failure, unknown, operations, faults, .. } = result;
-        if let Some(failure) = failure {
-            return Err(Violation::of(*failure, comparison.difference, nodes, notes));
+        if let Some(failure) = result.failure.take() {
+            return Err(Violation::of(*failure, comparison.difference, nodes, result.notes()));
         }
-        if let Some((_, reason)) = unknown.into_iter().next() {
-            return Err(inconclusive(reason));
+        if let Some((_, reason)) = result.unknown.first() {
+            return Err(inconclusive(reason.clone()));
         }
 
         if scenario.is_healthy() && clients.stability.has_unknown_outcome {
@@ -126,7 +124,8 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation { nodes, ..Violation::new(seed, "overload", detail) });
         }
 
-        let mut report = Report { seeds: 1, operations, faults, ..report.into_inner() };
+        let operations = result.operations;
+        let mut report = Report { seeds: 1, operations, campaigns: result, ..report.into_inner() };
         report.add(&clients.report);
         Ok(Run { report, views: comparison.views, trace_hash })
     }

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::history::{CheckedRun, is_liveness};
+use crate::notes::Notes;
 use crate::{FaultCounts, Outcome, Violation};
 
 /// The result of a campaign. Its `Display` form is a short report.
@@ -19,6 +20,7 @@ pub struct SimulationReport {
     pub unknown: Vec<(u64, String)>,
     /// The first failing seed.
     pub failure: Option<Box<Failure>>,
+    pub(super) notes: Notes,
 }
 
 /// A failing seed, with its violation.
@@ -41,7 +43,7 @@ impl SimulationReport {
     /// [`Campaign::eventually`](crate::Campaign::eventually) succeeded.
     #[must_use]
     pub fn holds(&self) -> bool {
-        let is_tested = self.operations > 0 || self.faults.notes.has_settled;
+        let is_tested = self.operations > 0 || self.notes.has_settled;
         self.failure.is_none() && self.unknown.is_empty() && is_tested
     }
 
@@ -49,13 +51,32 @@ impl SimulationReport {
     /// nondeterminism. The printed report includes them.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        self.faults.notes.texts(&self.faults)
+        self.notes.texts(&self.faults)
     }
 
     /// A hash of all runs. For a deterministic process, the same campaign gives the same hash.
     #[must_use]
     pub const fn trace_hash(&self) -> u64 {
-        self.faults.notes.hash
+        self.notes.hash
+    }
+
+    /// Adds the report of further seeds, with its notes and its trace hash. The first failure is kept.
+    ///
+    /// ```
+    /// use simulator::SimulationReport;
+    /// let mut part = SimulationReport::default();
+    /// part.seeds = 10;
+    /// let mut total = part.clone();
+    /// total.merge(&part);
+    /// assert_eq!(total.seeds, 20);
+    /// ```
+    pub fn merge(&mut self, other: &Self) {
+        self.seeds += other.seeds;
+        self.operations += other.operations;
+        self.faults.merge(&other.faults);
+        self.unknown.extend_from_slice(&other.unknown);
+        self.failure = self.failure.take().or_else(|| other.failure.clone());
+        self.notes.merge(&other.notes);
     }
 
     pub(super) fn add(&mut self, seed: u64, run: CheckedRun) {
@@ -63,7 +84,7 @@ impl SimulationReport {
         self.seeds += 1;
         self.operations += successes;
         self.faults.merge(&outcome.faults);
-        self.faults.notes.merge(&notes);
+        self.notes.merge(&notes);
 
         if let Some(violation) = outcome.violation.clone() {
             let failure = Failure { seed, violation, operations: evidence, outcome };
@@ -76,11 +97,11 @@ impl SimulationReport {
 
 impl fmt::Display for SimulationReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seeds, operations, faults, unknown, failure } = self;
+        let Self { seeds, operations, faults, unknown, failure, notes } = self;
         if let Some(failure) = failure {
             write!(f, "seed {} breaks {}", failure.seed, failure.violation)?;
             failure.operations.iter().try_for_each(|operation| write!(f, "\n  {operation}"))?;
-            let is_late = is_liveness(&failure.violation) || faults.notes.has_late_violation;
+            let is_late = is_liveness(&failure.violation) || notes.has_late_violation;
             let faults = &failure.outcome.faults;
             if is_late && faults.iter().next().is_some() {
                 write!(f, "\n  faults: {faults}")?;
@@ -93,7 +114,7 @@ impl fmt::Display for SimulationReport {
                 f.write_str("none")?;
             }
             unknown.iter().try_for_each(|(seed, why)| write!(f, "\nseed {seed}: {why}"))?;
-            faults.notes.remarks().try_for_each(|remark| write!(f, "\n{remark}"))?;
+            notes.remarks().try_for_each(|remark| write!(f, "\n{remark}"))?;
         }
         self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
     }

@@ -121,11 +121,11 @@ where
             report.unknown.push((seeds.start, reason.to_owned()));
         }
 
-        report.faults.notes.enabled = campaign.trial.faults;
+        report.notes.enabled = campaign.trial.faults;
         if campaign.may_repeat_seeds()
             && self.run(&scenario, stalls, Tape::seeded(scenario.seed), None)?.outcome.hash != hash
         {
-            report.faults.notes.nondeterministic_seed = Some(scenario.seed);
+            report.notes.nondeterministic_seed = Some(scenario.seed);
         }
         Ok(report)
     }
@@ -189,7 +189,7 @@ where
             (Replicas::new(&campaign.comparison), Observers { all, misaddressed: None });
         let setup = (&settings, campaign.environment_of(scenario));
         let settle = |run: &mut Run<'_, P>| settle(&campaign.eventually, scenario.seed, run);
-        let (outcome, deferred) =
+        let (outcome, deferred, notes) =
             run_deferred(listener, setup, configs, &mut workload, &mut observer, tape, &settle)?;
 
         let late_from = workload.clients.healed_at.map(|at| at + LATE);
@@ -206,6 +206,7 @@ where
 
         let mut run = history::check(outcome, deferred, self.model, &history, self.explains);
         run.has_compared = replicas.has_states();
+        run.notes.merge(&notes);
         run.notes.has_late_violation = is_late;
         run.notes.has_settled = !campaign.eventually.is_empty() && run.outcome.holds();
         run.notes.misaddressed = observers.misaddressed;

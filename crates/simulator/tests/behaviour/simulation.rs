@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::convert::Infallible;
 use std::fmt::Debug;
 
-use simulator::{Campaign, SimulationReport, Specification, Trial};
+use simulator::{Campaign, SimulationReport, Specification, TimelineEntry, TimelineKind, Trial};
 use transport::environment::Choose;
 use transport::{
     Context, FinalEvent, Input, Process, Recover, RequestId, RequestOutcome, Stored, Time,
@@ -99,6 +99,42 @@ fn run_campaign<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Simulat
         |Response(_, sum)| Some(sum.map_or(RequestOutcome::NotExecuted, RequestOutcome::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
     campaign.trial(trial).simulate(&model, generate, outcome_of, 0..20).unwrap()
+}
+
+#[test]
+fn merging_fault_counts_keeps_notes_and_trace_hash() {
+    let other = simulate(Mode::DropsResponses);
+    let mut report = other.clone();
+    report.faults.merge(&other.faults);
+    assert_eq!((report.notes(), report.trace_hash()), (other.notes(), other.trace_hash()));
+
+    let mut empty = SimulationReport::default();
+    empty.faults.merge(&other.faults);
+    assert!(!other.notes().is_empty(), "{other}");
+    assert_eq!((empty.notes(), empty.trace_hash()), (Vec::new(), 0));
+}
+
+#[test]
+fn reports_with_different_hashes_differ() {
+    let (one, mut other) = (simulate(Mode::Correct), simulate(Mode::Rejects));
+    other.operations = one.operations;
+    other.faults = one.faults;
+    assert_ne!(one.trace_hash(), other.trace_hash());
+    assert_ne!(one, other);
+}
+
+#[test]
+fn merged_report_has_notes_and_trace_hash() {
+    let part = simulate(Mode::DropsResponses);
+    let mut total = SimulationReport::default();
+    total.merge(&part);
+    assert_eq!(total, part);
+}
+
+#[test]
+fn timeline_entry_without_kind_and_node_loads() {
+    let entry: TimelineEntry = serde_json::from_str(r#"{"at_ns":7,"text":"n0 crashes"}"#).unwrap();
+    assert_eq!((entry.at_ns, entry.kind, entry.node), (7, TimelineKind::Other, None));
 }
 
 #[test]
