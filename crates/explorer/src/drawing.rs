@@ -226,8 +226,10 @@ where
         let from = self.run.point(step);
         let sent = trace_step.sent.iter().cloned();
         self.sent.extend(sent.map(|envelope| SentMessage { envelope, from, has_arrived: false }));
-        for event in trace_step.events.iter().filter_map(P::event) {
-            self.run.told(step, node, event);
+        for event in &trace_step.events {
+            if let Some(text) = P::event(event) {
+                self.run.emitted(step, node, P::responds_to(event).map(|id| id.0), text);
+            }
         }
     }
 

@@ -4,14 +4,17 @@ use alloc::format;
 use alloc::string::String;
 
 use raft_core::Raft;
-use transport::phrases::{REJECTS, RESPONSE};
-use transport::{Bytes, Describe, Summary};
+use transport::{Bytes, Describe, FinalEvent, RequestId, Summary};
 
 use crate::{Ask, Command, Event, Kv, Operation, Reply, Request};
 
 impl Describe for Kv {
     fn message(message: &raft_core::Message<Command>) -> String {
         Raft::message(message)
+    }
+
+    fn message_pattern(message: &raft_core::Message<Command>) -> Option<String> {
+        Raft::message_pattern(message)
     }
 
     fn request(Request { id, ask }: &Request) -> String {
@@ -27,16 +30,20 @@ impl Describe for Kv {
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("{RESPONSE} {id}: {}", reply_text(reply)),
-            Event::Rejected { id, rejection } => format!("{REJECTS} {id}: {rejection}"),
+            Event::Done { id, reply } => format!("response {id}: {}", reply_text(reply)),
+            Event::Rejected { id, rejection } => format!("rejects {id}: {rejection}"),
             Event::Refused { request, refusal, .. } => {
-                format!("{REJECTS} {}: {refusal}", request.id)
+                format!("rejects {}: {refusal}", request.id)
             }
-            Event::Lost { id } => format!("{RESPONSE} {id}: not executed"),
-            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
+            Event::Lost { id } => format!("response {id}: not executed"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } => return None,
         })
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {

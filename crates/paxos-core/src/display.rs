@@ -6,8 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt::Debug;
 
-use transport::phrases::{REJECTS, RESPONSE};
-use transport::{Describe, Summary};
+use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use crate::{Ballot, Event, Message, Paxos, Phase, Proposal, Request, Value};
 
@@ -50,12 +49,16 @@ impl<V: Value + Debug> Describe for Paxos<V> {
     fn event(event: &Event<V>) -> Option<String> {
         Some(match event {
             Event::Learned { value } => format!("learns {value:?}"),
-            Event::Decided { id, value, .. } => format!("{RESPONSE} {id}: decided {value:?}"),
-            Event::Undecided { id } => format!("{RESPONSE} {id}: undecided"),
-            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
-            Event::Refused { request, refusal } => format!("{REJECTS} {}: {refusal}", request.id()),
+            Event::Decided { id, value, .. } => format!("response {id}: decided {value:?}"),
+            Event::Undecided { id } => format!("response {id}: undecided"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
             Event::RecordsLost { ballot } => format!("has lost records of {ballot}, and stops"),
         })
+    }
+
+    fn responds_to(event: &Event<V>) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {

@@ -9,8 +9,7 @@ use alloc::vec::Vec;
 use core::fmt::Write as _;
 
 use quorum::QuorumSystem;
-use transport::phrases::{COMMITS, LEADER, REJECTS, RESPONSE, ROUND};
-use transport::{Describe, NodeId, Summary};
+use transport::{Describe, FinalEvent, NodeId, RequestId, Summary};
 
 use crate::parts::{AppendResult, Entries};
 use crate::raft::external::Offset;
@@ -38,8 +37,15 @@ impl<T: Command> Describe for Raft<T> {
             Message::ReadIndexReply { number, index, .. } => {
                 format!("ReadIndexReply term={term} id={number} index={index}")
             }
-            _ => replication(message),
+            _ => match heartbeat_round(message) {
+                Some(round) => format!("{} round={round}", replication(message)),
+                None => replication(message),
+            },
         }
+    }
+
+    fn message_pattern(message: &Message<T>) -> Option<String> {
+        heartbeat_round(message).map(|_| replication(message))
     }
 
     fn request(request: &Request<T>) -> String {
@@ -57,28 +63,32 @@ impl<T: Command> Describe for Raft<T> {
     fn event(event: &Event<T>) -> Option<String> {
         Some(match event {
             Event::Committed(batch) if batch.first() == batch.last() => {
-                format!("{COMMITS} {}", batch.first())
+                format!("commits {}", batch.first())
             }
-            Event::Committed(batch) => format!("{COMMITS} {}..{}", batch.first(), batch.last()),
+            Event::Committed(batch) => format!("commits {}..{}", batch.first(), batch.last()),
             Event::Proposed { id, outcome } => match outcome {
                 Outcome::Committed { index: Index(index), .. } => {
-                    format!("{RESPONSE} {id}: committed at {index}")
+                    format!("response {id}: committed at {index}")
                 }
-                Outcome::Lost { term } => format!("{RESPONSE} {id}: lost to {term}"),
-                Outcome::Unknown { .. } => format!("{RESPONSE} {id}: unknown"),
+                Outcome::Lost { term } => format!("response {id}: lost to {term}"),
+                Outcome::Unknown { .. } => format!("response {id}: unknown"),
             },
-            Event::Readable { id, index } => format!("{RESPONSE} {id}: readable at {index}"),
+            Event::Readable { id, index } => format!("response {id}: readable at {index}"),
             Event::Refused { request, refusal, .. } => {
-                format!("{REJECTS} {}: {refusal}", request.id())
+                format!("rejects {}: {refusal}", request.id())
             }
             Event::Restore { position, is_last: true, .. } => {
                 format!("restores the snapshot at {position}")
             }
-            Event::Snapshotted { id } => format!("{RESPONSE} {id}: stored"),
-            Event::Transferred { id } => format!("{RESPONSE} {id}: transferred"),
+            Event::Snapshotted { id } => format!("response {id}: stored"),
+            Event::Transferred { id } => format!("response {id}: transferred"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } | Event::Restore { .. } => return None,
         })
+    }
+
+    fn responds_to(event: &Event<T>) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {
@@ -86,7 +96,7 @@ impl<T: Command> Describe for Raft<T> {
             Role::Follower => ("a follower", 0),
             Role::PreCandidate => ("a pre-candidate", 1),
             Role::Candidate => ("a candidate", 2),
-            Role::Leader => (LEADER, Summary::LEADS),
+            Role::Leader => ("the leader", Summary::LEADS),
         };
 
         let snapshot = self.snapshot().map(|it| format!("snapshot {}  ", it.position()));
@@ -103,7 +113,7 @@ impl<T: Command> Describe for Raft<T> {
     }
 }
 
-/// Describes the messages that carry entries, and their responses.
+/// Describes the messages that carry entries, and their responses, without the heartbeat round.
 fn replication<T>(message: &Message<T>) -> String {
     let term = message.term().0;
     let is_catch_up = message.is_catch_up();
@@ -116,20 +126,19 @@ fn replication<T>(message: &Message<T>) -> String {
         Message::Append { previous, entries, .. } if is_catch_up => {
             format!("CatchUpReply term={term} prev={previous}{}", ranges(entries, term))
         }
-        Message::Append { previous, entries, commit, round, .. } => {
+        Message::Append { previous, entries, commit, .. } => {
             let kind = if entries.is_empty() { "Heartbeat" } else { "AppendEntries" };
             let entries = ranges(entries, term);
-            let round = round_suffix(*round);
-            format!("{kind} term={term} prev={previous}{entries} commit={commit}{round}")
+            format!("{kind} term={term} prev={previous}{entries} commit={commit}")
         }
-        Message::AppendReply { round, verdict, .. } => {
+        Message::AppendReply { verdict, .. } => {
             let result = match verdict {
                 AppendResult::Matched { index } => format!("match={index}"),
                 AppendResult::Conflict { previous, hint } => {
                     format!("conflict={previous} hint={hint}")
                 }
             };
-            format!("AppendReply term={term} {result}{}", round_suffix(*round))
+            format!("AppendReply term={term} {result}")
         }
         Message::AppendMembers { previous, entry, members, commit, .. } => {
             let index = previous.index.next();
@@ -189,8 +198,21 @@ fn configuration(members: &Members) -> String {
     }
 }
 
-fn round_suffix(round: u64) -> String {
-    if round == 0 { String::new() } else { format!(" {ROUND}{round}") }
+/// The heartbeat round of a message, if it has one.
+fn heartbeat_round<T>(message: &Message<T>) -> Option<u64> {
+    match message {
+        // Log catch-up from a peer uses the field as a marker.
+        Message::Append { .. }
+        | Message::AppendReply { verdict: AppendResult::Conflict { .. }, .. }
+            if message.is_catch_up() =>
+        {
+            None
+        }
+        Message::Append { round, .. } | Message::AppendReply { round, .. } => {
+            (*round != 0).then_some(*round)
+        }
+        _ => None,
+    }
 }
 
 /// The terms of the entries in the log.

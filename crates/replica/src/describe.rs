@@ -5,8 +5,7 @@ use alloc::string::String;
 use core::fmt::Debug;
 
 use raft_core::Raft;
-use transport::phrases::{COMMITS, REJECTS, RESPONSE};
-use transport::{Describe, Summary};
+use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use crate::clock_probe::ClockProbe;
 use crate::message::{Answer, Attempt, Wire};
@@ -35,29 +34,42 @@ where
         }
     }
 
+    fn message_pattern(message: &W) -> Option<String> {
+        match message.clone().receive() {
+            Message::Raft(message) if ClockProbe::decode(&message).is_none() => {
+                Raft::message_pattern(&message)
+            }
+            _ => None,
+        }
+    }
+
     fn request(Request { id, ask }: &Request<M::Request>) -> String {
         format!("{id}: {ask:?}")
     }
 
     fn event(event: &EventOf<M>) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("{RESPONSE} {id}: {reply:?}"),
+            Event::Done { id, reply } => format!("response {id}: {reply:?}"),
             Event::Refused { request, refusal, .. } => {
-                format!("{REJECTS} {}: {refusal}", request.id)
+                format!("rejects {}: {refusal}", request.id)
             }
-            Event::Lost { id } => format!("{RESPONSE} {id}: not executed"),
-            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
+            Event::Lost { id } => format!("response {id}: not executed"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::Members { members, .. } => format!("applies membership {members}"),
             // The summary already shows each change of role.
             Event::Leader { .. } => return None,
         })
     }
 
+    fn responds_to(event: &EventOf<M>) -> Option<RequestId> {
+        event.ends()
+    }
+
     fn summary(&self) -> Summary {
         let raft = self.raft();
         let news = match raft.commit_index().0 {
             0 => String::new(),
-            commit => format!("{COMMITS} up to {commit}"),
+            commit => format!("commits up to {commit}"),
         };
         Summary { news, ..raft.summary() }
     }

@@ -215,6 +215,7 @@ impl Recorder {
         match traced {
             TraceEvent::Received { node, input: Input::Message { from, message } } => {
                 diagram.received(at_ns, link(from.0, node), point, label(message));
+                diagram.pattern(P::message_pattern(message));
             }
             TraceEvent::Received { node, input: Input::Request(request) } => {
                 diagram.requested(at_ns, node as usize, P::request(request));
@@ -224,6 +225,7 @@ impl Recorder {
             }
             TraceEvent::Sent { from, to, message, route: Some(Route::Lost(fault)) } => {
                 diagram.lost(at_ns, link(from, to.0), point, label(message), drop_reason(fault));
+                diagram.pattern(P::message_pattern(message));
             }
             TraceEvent::Dropped { from, to, message, reason } => {
                 let reason = match reason {
@@ -233,10 +235,12 @@ impl Recorder {
                     Loss::Crash => "the node crashes",
                 };
                 diagram.lost(at_ns, link(from, to), point, label(message), reason);
+                diagram.pattern(P::message_pattern(message));
             }
             TraceEvent::Emitted { node, event } => {
                 if let Some(text) = P::event(event) {
-                    diagram.told(at_ns, node as usize, text);
+                    let request = P::responds_to(event).map(|id| id.0);
+                    diagram.emitted(at_ns, node as usize, request, text);
                 }
             }
             TraceEvent::ConditionChanged { node, to, text } => {

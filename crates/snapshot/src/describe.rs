@@ -4,8 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Debug;
 
-use transport::phrases::{REJECTS, RESPONSE};
-use transport::{Describe, Summary};
+use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
 use crate::fifo::{Fifo, FifoEvent, Frame, FrameBody, SessionEnd, Weigh};
@@ -25,11 +24,15 @@ impl Describe for Bank {
 
     fn event(event: &BankEvent) -> Option<String> {
         Some(match event {
-            BankEvent::Sent { id } => format!("{RESPONSE} {id}: sent"),
+            BankEvent::Sent { id } => format!("response {id}: sent"),
             BankEvent::Refused { id, balance } => {
-                format!("{REJECTS} {id}: the balance is {balance}")
+                format!("rejects {id}: the balance is {balance}")
             }
         })
+    }
+
+    fn responds_to(event: &BankEvent) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {
@@ -46,12 +49,20 @@ where
         P::message(&message.message)
     }
 
+    fn message_pattern(message: &Self::Message) -> Option<String> {
+        P::message_pattern(&message.message)
+    }
+
     fn request(request: &P::Request) -> String {
         P::request(request)
     }
 
     fn event(event: &P::Event) -> Option<String> {
         P::event(event)
+    }
+
+    fn responds_to(event: &P::Event) -> Option<RequestId> {
+        P::responds_to(event)
     }
 
     fn summary(&self) -> Summary {
@@ -70,12 +81,20 @@ macro_rules! describe_as_inner {
                 P::message(message)
             }
 
+            fn message_pattern(message: &P::Message) -> Option<String> {
+                P::message_pattern(message)
+            }
+
             fn request(request: &P::Request) -> String {
                 P::request(request)
             }
 
             fn event(event: &P::Event) -> Option<String> {
                 P::event(event)
+            }
+
+            fn responds_to(event: &P::Event) -> Option<RequestId> {
+                P::responds_to(event)
             }
 
             fn summary(&self) -> Summary {
@@ -111,6 +130,13 @@ where
         }
     }
 
+    fn message_pattern(message: &Self::Message) -> Option<String> {
+        match message {
+            SnapshotMessage::Process(message) => P::message_pattern(message),
+            _ => None,
+        }
+    }
+
     fn request(request: &Self::Request) -> String {
         match request {
             SnapshotRequest::Process(request) => P::request(request),
@@ -125,11 +151,18 @@ where
                 let in_transit = snapshot.messages().count();
                 let messages = if in_transit == 1 { "message" } else { "messages" };
                 Some(format!(
-                    "{RESPONSE} {id}: {}, {in_transit} {messages} in transit",
+                    "response {id}: {}, {in_transit} {messages} in transit",
                     name(snapshot.id)
                 ))
             }
-            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("{REJECTS} {id}: {reason}")),
+            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("rejects {id}: {reason}")),
+        }
+    }
+
+    fn responds_to(event: &Self::Event) -> Option<RequestId> {
+        match event {
+            SnapshotEvent::Process(event) => P::responds_to(event),
+            SnapshotEvent::Taken { id, .. } | SnapshotEvent::Aborted { id, .. } => Some(*id),
         }
     }
 
@@ -174,6 +207,13 @@ where
                 Some(format!("has {messages_waiting} messages waiting for {peer}"))
             }
             FifoEvent::LinkResumed { peer } => Some(format!("reaches {peer} again")),
+        }
+    }
+
+    fn responds_to(event: &Self::Event) -> Option<RequestId> {
+        match event {
+            FifoEvent::Process(event) => P::responds_to(event),
+            _ => None,
         }
     }
 

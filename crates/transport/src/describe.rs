@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::{self, Debug};
 
-use crate::Process;
+use crate::{Process, RequestId};
 
 /// Formats the messages, requests, events and state of a process for traces and diagrams.
 ///
@@ -34,6 +34,8 @@ use crate::Process;
 /// }
 /// assert_eq!(Counter::message(&Message::Add(2)), "add       2");
 /// assert_eq!(Counter::event(&()).as_deref(), Some("()"));
+/// assert_eq!(Counter::responds_to(&()), None);
+/// assert_eq!(Counter::message_pattern(&Message::Add(2)), None);
 /// ```
 pub trait Describe: Process {
     /// Formats a message. The first word is the message kind, by which diagrams filter.
@@ -43,6 +45,15 @@ pub trait Describe: Process {
         Self::Message: Debug,
     {
         format!("{message:?}")
+    }
+
+    /// Formats a message without the counter that changes each time it is repeated, such as the
+    /// round of a heartbeat. A failure report folds messages with the same pattern.
+    ///
+    /// Returns `None` if the [text](Self::message) has no such counter.
+    #[must_use]
+    fn message_pattern(_message: &Self::Message) -> Option<String> {
+        None
     }
 
     /// Formats a client request.
@@ -63,6 +74,13 @@ pub trait Describe: Process {
         Self::Event: Debug,
     {
         Some(format!("{event:?}"))
+    }
+
+    /// The request that an event responds to or rejects, by which a diagram distinguishes responses
+    /// from notifications. For a [`FinalEvent`](crate::FinalEvent), return `event.ends()`.
+    #[must_use]
+    fn responds_to(_event: &Self::Event) -> Option<RequestId> {
+        None
     }
 
     /// Summarizes the state of the node.

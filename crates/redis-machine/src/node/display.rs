@@ -1,13 +1,16 @@
 //! Descriptions of a node's messages, requests and events for traces and reports.
 
-use transport::phrases::{REJECTS, RESPONSE};
-use transport::{Describe, Summary};
+use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use super::{Event, Message, Node, Request};
 
 impl Describe for Node {
     fn message(message: &Message) -> String {
         format!("{:.200}", <replica::Routed<super::Service>>::message(message))
+    }
+
+    fn message_pattern(message: &Message) -> Option<String> {
+        <replica::Routed<super::Service>>::message_pattern(message)
     }
 
     fn request(request: &Request) -> String {
@@ -17,13 +20,17 @@ impl Describe for Node {
     fn event(event: &Event) -> Option<String> {
         Some(match event {
             Event::Done { id, replies } => {
-                format!("{RESPONSE} {id}: {:.200}", format!("{replies:?}"))
+                format!("response {id}: {:.200}", format!("{replies:?}"))
             }
-            Event::Refused { id, refusal } => format!("{REJECTS} {id}: {refusal}"),
-            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
+            Event::Refused { id, refusal } => format!("rejects {id}: {refusal}"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::Missed => "has loaded a snapshot".to_owned(),
             _ => return None,
         })
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {

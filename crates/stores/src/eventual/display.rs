@@ -6,8 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use transport::phrases::{NEW_VALUES, REJECTS, RESPONSE};
-use transport::{Bytes, Describe, Summary};
+use transport::{Bytes, Describe, FinalEvent, RequestId, Summary};
 
 use super::{Event, EventualStore, KeyVersions, Message, Reply, Request, Versions};
 
@@ -53,16 +52,16 @@ impl Describe for EventualStore {
         Some(match event {
             Event::Done { id, reply } => match reply {
                 Reply::Found { item } => {
-                    format!("{RESPONSE} {id}: {}", values_text(&item.versions))
+                    format!("response {id}: {}", values_text(&item.versions))
                 }
                 Reply::Written { item, .. } => {
-                    format!("{RESPONSE} {id}: written{NEW_VALUES}{}", values_text(&item.versions))
+                    format!("response {id}: written, now {}", values_text(&item.versions))
                 }
                 Reply::Deleted { item } => {
-                    format!("{RESPONSE} {id}: deleted{NEW_VALUES}{}", values_text(&item.versions))
+                    format!("response {id}: deleted, now {}", values_text(&item.versions))
                 }
             },
-            Event::Refused { request, refusal } => format!("{REJECTS} {}: {refusal}", request.id()),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
             Event::LimitsDiffer { peer, key } => {
                 format!("cannot hold {} of {peer}: their limits differ", key.escape_ascii())
             }
@@ -70,6 +69,10 @@ impl Describe for EventualStore {
                 format!("lacks its own write of {} that {peer} has", key.escape_ascii())
             }
         })
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {

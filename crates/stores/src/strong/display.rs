@@ -5,8 +5,7 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 
-use transport::phrases::{REJECTS, RESPONSE};
-use transport::{Describe, Summary};
+use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use super::{Answer, Message, Standing, Store, Wanted};
 use crate::registers::{Event, Probe, Request, Version};
@@ -81,17 +80,21 @@ impl Describe for Store {
     fn event(event: &Event) -> Option<String> {
         Some(match event {
             Event::Read { id, version, .. } => {
-                format!("{RESPONSE} {id}: {}", version_text(version))
+                format!("response {id}: {}", version_text(version))
             }
             Event::Written { id, timestamp, .. } => {
-                format!("{RESPONSE} {id}: written at {timestamp}")
+                format!("response {id}: written at {timestamp}")
             }
-            Event::Refused { request, refusal } => format!("{REJECTS} {}: {refusal}", request.id()),
-            Event::Unknown { id } => format!("{RESPONSE} {id}: unknown"),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::DiskLost { peer, key } => {
                 format!("lacks its own version of {} that {peer} has", key.escape_ascii())
             }
         })
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        event.ends()
     }
 
     fn summary(&self) -> Summary {

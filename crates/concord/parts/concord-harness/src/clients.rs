@@ -24,7 +24,7 @@ use std::time::Duration;
 use simulator::{Cluster, Simulated, Violation, Workload, WorkloadContext};
 use transport::{FinalEvent, NodeId, Process, Recover, RequestId, Time};
 
-pub use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients, PurgeTraffic};
+pub use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, PurgeTraffic};
 use super::answers::Answers;
 use super::case::Case;
 use super::tally::Tally;

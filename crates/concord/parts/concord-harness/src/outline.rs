@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::diagram::space_time::{Line, LineKind, SpaceTime};
-use transport::phrases::{COMMITS, ROUND};
 
 use super::clients::is_request_id;
 use super::system::SeedRun;
@@ -46,16 +45,13 @@ pub fn final_states(run: &SeedRun) -> Vec<String> {
     run.diagram.iter().flat_map(SpaceTime::last_states).collect()
 }
 
-fn is_message(line: &Line<'_>) -> bool {
+fn is_message(line: &Line) -> bool {
     line.kind == LineKind::Message
 }
 
-fn is_commit(line: &Line<'_>) -> bool {
-    matches!(line.kind, LineKind::Output(text) if text.starts_with(COMMITS))
-}
-
-/// Drops the messages and commits that precede the last [`MESSAGES_MAX`] different messages.
-fn without_early_details<'a>(lines: &[Line<'a>]) -> Vec<Line<'a>> {
+/// Drops the messages and news, such as commits, that precede the last [`MESSAGES_MAX`] different
+/// messages.
+fn without_early_details(lines: &[Line]) -> Vec<Line> {
     let mut messages = BTreeSet::<Vec<&str>>::new();
     let last_omitted = lines.iter().rposition(|line| {
         is_message(line) && messages.insert(pattern(line)) && messages.len() > MESSAGES_MAX
@@ -65,13 +61,13 @@ fn without_early_details<'a>(lines: &[Line<'a>]) -> Vec<Line<'a>> {
     };
 
     let (early, late) = lines.split_at(last_omitted + 1);
-    let early = early.iter().filter(|line| !is_message(line) && !is_commit(line));
+    let early = early.iter().filter(|line| !is_message(line) && line.kind != LineKind::News);
     early.chain([&Line::remark(DETAILS_BEGIN)]).chain(late).cloned().collect()
 }
 
 /// Keeps only the messages that follow these times. A history is checked after its run, so the last
 /// messages have nothing to do with its violation.
-fn with_details_after<'a>(times_ms: &[u64], lines: &[Line<'a>]) -> Vec<Line<'a>> {
+fn with_details_after(times_ms: &[u64], lines: &[Line]) -> Vec<Line> {
     let mut times_reached = 0;
     let mut messages_left = 0;
     let mut kept = vec![Line::remark(DETAILS_OF_EVIDENCE)];
@@ -94,13 +90,13 @@ fn with_details_after<'a>(times_ms: &[u64], lines: &[Line<'a>]) -> Vec<Line<'a>>
 }
 
 /// The words of a line, without the IDs and heartbeat rounds that differ in each repetition.
-fn pattern<'a>(line: &'a Line<'_>) -> Vec<&'a str> {
-    let words = line.text.split_whitespace();
-    words.filter(|word| !is_request_id(word) && !word.starts_with(ROUND)).collect()
+fn pattern(line: &Line) -> Vec<&str> {
+    let words = line.pattern.as_ref().unwrap_or(&line.text).split_whitespace();
+    words.filter(|word| !is_request_id(word)).collect()
 }
 
 /// Replaces each run of lines that only repeat earlier ones with a count.
-fn fold(lines: &[Line<'_>]) -> Vec<String> {
+fn fold(lines: &[Line]) -> Vec<String> {
     let (lines, final_lines) = lines.split_at(lines.len().saturating_sub(FINAL_LINES));
 
     let mut counts = BTreeMap::<Vec<&str>, usize>::new();
@@ -145,18 +141,25 @@ mod tests {
         run.received(at_ns, (0, 1), run.point(at_ns), text);
     }
 
-    fn printed(lines: &[Line<'_>]) -> Vec<String> {
+    fn printed(lines: &[Line]) -> Vec<String> {
         lines.iter().map(Line::to_string).collect()
     }
 
     #[test]
     fn role_changes_and_last_messages_are_kept() {
         let mut run = two_nodes();
-        run.state(0, 0, NodeState { role: "a candidate".into(), ..NodeState::default() });
-        run.told(0, 0, format!("{COMMITS} 1"));
+        let state = NodeState {
+            role: "a candidate".into(),
+            news: "commits 1".into(),
+            ..NodeState::default()
+        };
+        run.state(0, 0, state);
         (0..50).for_each(|number| deliver(&mut run, MS, &format!("Ping {number}")));
         // Heartbeats must not displace the messages before them.
-        (0..100).for_each(|round| deliver(&mut run, MS, &format!("Ping 49 {ROUND}{round}")));
+        for round in 0..100 {
+            deliver(&mut run, MS, &format!("Ping 49 round={round}"));
+            run.pattern(Some("Ping 49".into()));
+        }
 
         let lines = printed(&run.lines());
         let kept = printed(&without_early_details(&run.lines()));

@@ -5,7 +5,6 @@ use std::fmt;
 use std::time::Duration;
 
 use concord_models::error::TestbedError;
-use concord_models::rows::is_response;
 use consistency::History;
 use consistency::report::Finding;
 use consistency::verdict::Consistency;
@@ -17,8 +16,7 @@ use simulator::{
     Workload,
 };
 use transport::environment::Choose;
-use transport::phrases::LEADER;
-use transport::{Describe, Effect, NodeId, Process, Recover};
+use transport::{Describe, Effect, NodeId, Process, Recover, Summary};
 
 use super::case::{Case, Faults, Setup, nanos};
 use super::clients::short_names;
@@ -60,6 +58,9 @@ pub trait System {
 
     /// The rare situations that a campaign with the default number of seeds must cover.
     const SITUATIONS: &[&str] = &[];
+
+    /// Whether a node with the rank [`Summary::LEADS`] has won an election.
+    const LEADER_IS_ELECTED: bool = true;
 
     /// Adjusts the simulator settings to the node limits, and defines the events that trigger
     /// faults. Each seed adds further environment options.
@@ -295,10 +296,10 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
 
     diagram.reword(short_names);
     if drawn.is_report {
-        diagram.separate_responses(is_response);
+        diagram.separate_notifications();
     }
     if drawn.is_report && outcome.holds() {
-        open_at_first_activity(&mut diagram);
+        open_at_first_activity::<S>(&mut diagram);
         S::annotate(&clients, &mut diagram);
     }
 
@@ -316,8 +317,9 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
 /// Opens the report of a violated history at the first response after its last relevant call.
 fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
     if let Some(call_ms) = run.calls_ms().max()
-        && let Some(event) = diagram
-            .find(None, &|event| event.at_ns() / 1_000_000 >= call_ms && is_response(event.text()))
+        && let Some(event) = diagram.find(None, &|event| {
+            event.at_ns() / 1_000_000 >= call_ms && event.responds_to().is_some()
+        })
     {
         diagram.open_at(event);
     }
@@ -325,8 +327,9 @@ fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
 
 /// Skips the idle start of a run: opens its report at the first election, or else at the first
 /// message.
-fn open_at_first_activity(diagram: &mut SpaceTime) {
-    let election = diagram.find(None, &|event| event.new_role() == Some(LEADER));
+fn open_at_first_activity<S: System>(diagram: &mut SpaceTime) {
+    let election = diagram
+        .find(None, &|event| S::LEADER_IS_ELECTED && event.new_rank() == Some(Summary::LEADS));
     if let Some(event) = election.or_else(|| diagram.find(None, &|event| event.sender().is_some()))
     {
         diagram.open_at(event);

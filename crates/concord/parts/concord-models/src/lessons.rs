@@ -17,7 +17,7 @@ mod two_stores;
 use consistency::report::Finding;
 use simulator::diagram::space_time::{Event, EventId, SpaceTime};
 use simulator::{Delay, Environment, Inspector, Settings, Simulated, Tape, Workload};
-use transport::{Describe, NodeId};
+use transport::{Describe, NodeId, Summary};
 
 use crate::error::TestbedError;
 
@@ -195,9 +195,19 @@ fn record<P: Simulated + Describe + 'static>(
         return Err(TestbedError::at(title, violation));
     }
 
-    diagram.separate_responses(super::rows::is_response);
+    diagram.separate_notifications();
     diagram.end(Finding::Holds, "");
     Ok(diagram)
+}
+
+/// Whether the event's node becomes the leader.
+fn is_election(event: &Event<'_>) -> bool {
+    event.new_rank() == Some(Summary::LEADS)
+}
+
+/// Whether the event is the response to the request with this ID.
+fn responds_to(event: &Event<'_>, request: u64) -> bool {
+    event.responds_to() == Some(request)
 }
 
 /// Whether the text of the event contains `part`.
@@ -251,11 +261,7 @@ mod tests {
     #[test]
     fn unmatched_chapter_is_an_error() {
         const CHAPTERS: &[Chapter] = &[
-            Chapter {
-                title: "Elected",
-                when: |event| text_contains(event, "is the leader"),
-                text: "",
-            },
+            Chapter { title: "Elected", when: is_election, text: "" },
             // This happens, but only before the previous chapter.
             Chapter {
                 title: "Too early",

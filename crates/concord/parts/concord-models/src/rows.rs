@@ -5,7 +5,6 @@ use paxos_core::{Ballot, Paxos};
 use raft_core::{Command, Index, Raft};
 use simulator::diagram::space_time::{Cell, Row};
 use transport::Bytes;
-use transport::phrases::{REJECTS, RESPONSE};
 
 /// The number of newest log entries that are shown.
 const ENTRIES_MAX: u64 = 24;
@@ -14,11 +13,6 @@ const KEYS_MAX: usize = 6;
 const SIBLINGS_MAX: usize = 6;
 /// The number of bytes of a key or value that are shown.
 const BYTES_MAX: usize = 12;
-
-/// Whether the event text describes a response, which is drawn in the client lane.
-pub fn is_response(text: &str) -> bool {
-    matches!(text.split_once(' '), Some((RESPONSE | REJECTS, _)))
-}
 
 /// The log, with a box for each entry in the colour of its term. `name` labels a command.
 pub fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Row> {

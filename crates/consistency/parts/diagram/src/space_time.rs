@@ -11,6 +11,7 @@
 mod data;
 mod guide;
 mod html;
+mod lanes;
 mod line;
 mod row;
 mod svg;
@@ -126,6 +127,8 @@ struct Moment {
     state: Option<(NodeState, Vec<Row>)>,
     /// The alternative steps that were enabled instead of this one.
     others: Vec<String>,
+    /// The text that a message shares with its repetitions, if that is not all of it.
+    pattern: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -146,8 +149,11 @@ enum EventKind {
     Request {
         node: usize,
     },
+    /// An event in the client lane.
     Response {
         node: usize,
+        /// The ID of the request, if the event is known to complete one.
+        request: Option<u64>,
     },
     /// A spontaneous step, such as a timeout.
     Action {
@@ -157,6 +163,11 @@ enum EventKind {
     Role {
         node: usize,
     },
+    /// A change of [`NodeState::news`].
+    News {
+        node: usize,
+    },
+    /// A notification that was moved out of the client lane.
     Status {
         node: usize,
     },
@@ -182,9 +193,10 @@ impl EventKind {
                 Some(link.1)
             }
             Self::Request { node }
-            | Self::Response { node }
+            | Self::Response { node, .. }
             | Self::Action { node }
             | Self::Role { node }
+            | Self::News { node }
             | Self::Status { node }
             | Self::Step { node }
             | Self::Condition { node, .. } => Some(*node),
@@ -353,7 +365,19 @@ impl SpaceTime {
 
     /// Records a response or notification from a node to its client.
     pub fn told(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
-        self.push(at_ns, EventKind::Response { node }, text.into());
+        self.emitted(at_ns, node, None, text);
+    }
+
+    /// Like [`told`](Self::told), with the ID of the request that the event completes, if any. See
+    /// [`separate_notifications`](Self::separate_notifications) for an example.
+    pub fn emitted(
+        &mut self,
+        at_ns: u64,
+        node: usize,
+        request: Option<u64>,
+        text: impl Into<String>,
+    ) {
+        self.push(at_ns, EventKind::Response { node, request }, text.into());
     }
 
     /// Records a spontaneous step of a node, such as a timeout. The text follows the node's name,
@@ -449,23 +473,11 @@ impl SpaceTime {
         }
     }
 
-    /// Moves the [`told`](Self::told) events that are not responses, such as `commits 3`, from the
-    /// client lane to their node's lane. The [`outline`](Self::outline) then omits them.
-    ///
-    /// ```
-    /// let mut run = diagram::space_time::SpaceTime::new("a write", ["n0"]);
-    /// run.told(1_000, 0, "commits 3");
-    /// run.told(2_000, 0, "answers 7");
-    /// run.separate_responses(|text| text.starts_with("answers"));
-    /// assert!(run.text().contains("commits 3") && !run.outline().contains("commits 3"));
-    /// ```
-    pub fn separate_responses(&mut self, is_response: impl Fn(&str) -> bool) {
-        for moment in self.first.iter_mut().chain(&mut self.last) {
-            if let EventKind::Response { node } = moment.kind
-                && !is_response(&moment.text)
-            {
-                moment.kind = EventKind::Status { node };
-            }
+    /// Sets the text that the last event shares with its repetitions. See [`Line::pattern`].
+    #[doc(hidden)]
+    pub fn pattern(&mut self, pattern: Option<String>) {
+        if let Some(last) = self.newest() {
+            last.pattern = pattern;
         }
     }
 
@@ -512,7 +524,7 @@ impl SpaceTime {
 
     fn push_status_if(&mut self, at_ns: u64, node: usize, is_new: bool, text: String) {
         if is_new {
-            self.push(at_ns, EventKind::Status { node }, text);
+            self.push(at_ns, EventKind::News { node }, text);
         }
     }
 
@@ -546,7 +558,7 @@ impl SpaceTime {
         state: Option<(NodeState, Vec<Row>)>,
     ) {
         self.count = self.count.saturating_add(1);
-        let moment = Moment { at_ns, kind, text, state, others: Vec::new() };
+        let moment = Moment { at_ns, kind, text, state, others: Vec::new(), pattern: None };
 
         if at_ns < self.from_ns {
             self.omitted_before = self.omitted_before.saturating_add(1);

@@ -14,7 +14,6 @@ use runtime::internal::lifecycle::{
 };
 use transport::driver::Now;
 use transport::environment::ClusterVersions;
-use transport::phrases::LEADER;
 use transport::{Context, NodeId, RequestId, Summary, Time, Token};
 
 use crate::checks::{ProcessWatcher, Sender};
@@ -145,7 +144,7 @@ impl Running {
             _ if !self.has_begun => {
                 return Summary { role: "waiting".into(), ..Summary::default() };
             }
-            Some(leader) if Some(leader) == self.watch.node => (LEADER, Summary::LEADS),
+            Some(leader) if Some(leader) == self.watch.node => ("the leader", Summary::LEADS),
             Some(_) => ("a follower", 0),
             None => ("without a leader", 1),
         };

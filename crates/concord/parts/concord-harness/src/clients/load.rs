@@ -58,6 +58,22 @@ pub enum Kind {
     Delete,
 }
 
+/// What keeps a run from ending.
+#[derive(Debug)]
+pub struct Obstacle {
+    /// The description for the report.
+    pub text: String,
+    /// The key that is affected, if there is one.
+    pub key: Option<Bytes>,
+}
+
+impl Obstacle {
+    /// An obstacle that concerns no particular key.
+    pub const fn without_key(text: String) -> Self {
+        Self { text, key: None }
+    }
+}
+
 /// Client logic that can keep generating load after the faults.
 pub trait Load: Dialogue {
     /// The requests that every node must complete.
@@ -77,7 +93,7 @@ pub trait Load: Dialogue {
     ) -> Result<Self::Operation, Violation>;
 
     /// Describes a replica that has not caught up.
-    fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<String>;
+    fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<Obstacle>;
 
     /// The deleted keys that a replica still holds.
     fn tombstones(_: &Self::Process) -> Vec<Bytes> {
@@ -115,6 +131,8 @@ pub struct LoadedClients<D: Load> {
     purge_messages: Rc<Cell<u64>>,
     /// The activity up to the last inspection of the idle cluster, if that found no tombstone.
     clean_after: Option<PurgeActivity>,
+    /// The key that caused a violation of `progress-under-load` or `garbage-collection`.
+    pub stalled_key: Option<Bytes>,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -160,6 +178,7 @@ impl<D: Load> LoadedClients<D> {
             missing: Vec::new(),
             purge_messages: Rc::default(),
             clean_after: None,
+            stalled_key: None,
         }
     }
 
@@ -177,9 +196,8 @@ impl<D: Load> LoadedClients<D> {
                 self.inner.on_heal(cx);
                 Ok(())
             }
-            Some(missing_progress) if elapsed >= duration_max => {
-                let detail = format!("{duration_max:?} after the last fault, {missing_progress}");
-                Err(Violation::new("progress-under-load", detail))
+            Some(obstacle) if elapsed >= duration_max => {
+                Err(self.timed_out("progress-under-load", duration_max, obstacle))
             }
             _ => {
                 cx.set_timer(PAUSE_MIN.max(ROUND / self.positions.len() as u32), TICK);
@@ -189,12 +207,12 @@ impl<D: Load> LoadedClients<D> {
     }
 
     /// Describes the progress that is still missing, or returns `None` if the load can stop.
-    fn missing_progress(&self, cx: &WorkloadContext<'_, D::Process>) -> Option<String> {
+    fn missing_progress(&self, cx: &WorkloadContext<'_, D::Process>) -> Option<Obstacle> {
         if let Some(lag) = D::lag(cx) {
             return Some(lag);
         }
         if let Some((node, kind)) = self.missing.first() {
-            return Some(format!("{node} has completed no {kind:?}"));
+            return Some(Obstacle::without_key(format!("{node} has completed no {kind:?}")));
         }
         if !self.is_long || !self.expectations.has_purges {
             return None;
@@ -207,10 +225,11 @@ impl<D: Load> LoadedClients<D> {
     fn tombstone(
         cx: &WorkloadContext<'_, D::Process>,
         is_included: impl Fn(&[u8]) -> bool,
-    ) -> Option<String> {
+    ) -> Option<Obstacle> {
         cx.nodes().find_map(|node| {
             let key = D::tombstones(cx.process(node)?).into_iter().find(|key| is_included(key))?;
-            Some(format!("{node} still has the tombstone of {}", key.escape_ascii()))
+            let text = format!("{node} still has the tombstone of {}", key.escape_ascii());
+            Some(Obstacle { text, key: Some(key) })
         })
     }
 
@@ -233,9 +252,14 @@ impl<D: Load> LoadedClients<D> {
             cx.set_timer(if is_long { LONG_QUIET } else { QUIET }, SETTLED);
             return Ok(());
         }
-        let obstacle = tombstone.unwrap_or_else(|| "the idle cluster keeps purging".to_owned());
-        let detail = format!("{duration_max:?} after the last fault, {obstacle}");
-        Err(Violation::new("garbage-collection", detail))
+        let obstacle = tombstone
+            .unwrap_or_else(|| Obstacle::without_key("the idle cluster keeps purging".to_owned()));
+        Err(self.timed_out("garbage-collection", duration_max, obstacle))
+    }
+
+    fn timed_out(&mut self, rule: &str, limit: Duration, obstacle: Obstacle) -> Violation {
+        self.stalled_key = obstacle.key;
+        Violation::new(rule, format!("{limit:?} after the last fault, {}", obstacle.text))
     }
 
     /// Scales a time limit to the number of clients.

@@ -10,7 +10,6 @@ use simulator::diagram::space_time::{LineKind, Row, SpaceTime};
 use transport::{Describe, NodeId};
 
 use super::text::wrap;
-use crate::rows::is_response;
 
 /// The cluster size, and the maximum number of each fault in one trace.
 #[derive(Clone, Copy, Debug)]
@@ -234,7 +233,7 @@ where
     }
 
     let mut diagram = explored.diagram_with_rows("", rows);
-    diagram.separate_responses(is_response);
+    diagram.separate_notifications();
     let trace = explored.violation.as_ref().map(|violation| {
         let headline = format!("violated after {} steps: {}", violation.way.len(), violation.rule);
         diagram.end(Finding::Violated, &headline);

@@ -8,14 +8,17 @@ use consistency::eventual::{self, CausalContext};
 use consistency::strong;
 use quorum::QuorumSystem;
 use simulator::diagram::space_time::{Cell, Row, SpaceTime};
-use simulator::{Workload, WorkloadContext};
-use transport::{Bytes, NodeId, Recover, RequestId};
+use simulator::{Violation, Workload, WorkloadContext};
+use transport::{Bytes, FinalEvent, NodeId, Recover, RequestId};
 
 use super::two_stores::{Event, Of, TwoStores};
-use super::{Chapter, Script, text_contains, text_contains_at};
+use super::{Chapter, Script, responds_to, text_contains};
 use crate::error::TestbedError;
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+
+/// The read of the strong store during the partition.
+const CUT_OFF_READ: RequestId = RequestId(6);
 
 pub(super) const SCRIPT: Script = Script {
     name: "cap",
@@ -43,17 +46,17 @@ pub(super) const SCRIPT: Script = Script {
         },
         Chapter {
             title: "AP: available, but stale",
-            when: |event| text_contains_at(event, 2, "response r5: old (eventual)"),
+            when: |event| responds_to(event, 5) && text_contains(event, "old"),
             text: "A client reads at n2. The eventual store responds at once with old, although the write of new has completed. It stays available (A) in the partition (P), and gives up linearizability.",
         },
         Chapter {
             title: "CP: consistent, but unavailable",
-            when: |event| text_contains_at(event, 2, "rejects r6"),
+            when: |event| responds_to(event, CUT_OFF_READ.0),
             text: "The strong store reaches no majority, so the same read times out. It stays consistent (C), and gives up availability. There is no third choice, since n2 cannot know whether x has changed. That is the CAP theorem.",
         },
         Chapter {
             title: "After the partition, both agree",
-            when: |event| text_contains_at(event, 2, "response r8: new"),
+            when: |event| responds_to(event, 8) && text_contains(event, "new"),
             text: "Both stores now return new at n2. The eventual store has repaired its copy by anti-entropy, in the background. The strong store finds the newer version during the read, because any two majorities share a node.",
         },
     ],
@@ -150,9 +153,17 @@ impl Workload<TwoStores> for Client {
         }
     }
 
-    fn on_event(&mut self, _: NodeId, event: Event, _: Context<'_, '_>) {
-        if let Of::Eventual(eventual::Event::Done { reply, .. }) = event {
-            self.context = reply.context();
+    fn on_event(&mut self, _: NodeId, event: Event, cx: Context<'_, '_>) {
+        match event {
+            Of::Eventual(eventual::Event::Done { reply, .. }) => self.context = reply.context(),
+            Of::Strong(strong::Event::Refused { .. }) => {}
+            Of::Strong(event) if event.ends() == Some(CUT_OFF_READ) => {
+                cx.violate(Violation::new(
+                    "scenario",
+                    "the read without a quorum was not rejected",
+                ));
+            }
+            _ => {}
         }
     }
 

@@ -8,9 +8,7 @@ use simulator::diagram::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::{
-    Chapter, Script, all_states_end_with, state_contains, text_contains, text_contains_at,
-};
+use super::{Chapter, Script, all_states_end_with, responds_to, state_contains, text_contains_at};
 use crate::error::TestbedError;
 use crate::rows;
 
@@ -35,7 +33,7 @@ pub(super) const SCRIPT: Script = Script {
         },
         Chapter {
             title: "A concurrent write",
-            when: |event| text_contains_at(event, 2, "response r3"),
+            when: |event| responds_to(event, 3),
             text: "Another client adds rye at n2, also with the context [1, 0, 0]. n2 accepts it without waiting for other replicas. Neither [1, 0, 1] nor [2, 0, 0] covers the other: the writes are concurrent, whichever came first in real time.",
         },
         Chapter {
@@ -45,7 +43,7 @@ pub(super) const SCRIPT: Script = Script {
         },
         Chapter {
             title: "A read returns both",
-            when: |event| text_contains(event, "response r4") && state_contains(event, " | "),
+            when: |event| responds_to(event, 4) && state_contains(event, " | "),
             text: "A client reads at n1 and gets both siblings, with the context [2, 0, 1]. Only the application knows how to merge them. For a shopping cart, it takes the union.",
         },
         Chapter {

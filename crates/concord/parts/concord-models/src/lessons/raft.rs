@@ -1,11 +1,11 @@
 //! Raft scenarios. Section numbers refer to Ongaro and Ousterhout, "In Search of an Understandable
 //! Consensus Algorithm" (extended version, 2014).
 
-use transport::phrases::LEADER;
+use transport::Summary;
 
 use super::raft_driver::Action::{Change, CutOff, Elected, Heal, Propose, Wait};
 use super::raft_driver::run;
-use super::{Chapter, Script, all_states_end_with, state_contains, text_contains};
+use super::{Chapter, Script, all_states_end_with, is_election, state_contains, text_contains};
 
 const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2. A Heartbeat is an AppendEntries without entries. Section numbers refer to the Raft paper.";
 
@@ -30,7 +30,7 @@ pub(super) const ELECTION: Script = Script {
         },
         Chapter {
             title: "A majority elects the leader",
-            when: |event| event.new_role() == Some(LEADER),
+            when: is_election,
             text: "With two of three votes, {3} becomes leader without waiting for the third. Any two majorities share a node, so term 1 cannot have a second leader. Its first log entry records the cluster's configuration.",
         },
         Chapter {
@@ -91,7 +91,9 @@ pub(super) const SPLIT_VOTE: Script = Script {
         },
         Chapter {
             title: "Term 2 has a leader",
-            when: |event| text_contains(event, "is the leader in term 2"),
+            when: |event| {
+                is_election(event) && event.state().is_some_and(|state| state.round == "term 2")
+            },
             text: "{6} has three of four votes. The candidates of term 1 become followers when they see the higher term. No log will ever contain an entry of term 1.",
         },
     ],
@@ -127,7 +129,7 @@ pub(super) const PARTITION: Script = Script {
         },
         Chapter {
             title: "Two leaders, in different terms",
-            when: |event| event.states().filter(|state| state.role == LEADER).count() == 2,
+            when: |event| event.states().filter(|state| state.rank == Summary::LEADS).count() == 2,
             text: "The other three nodes miss the heartbeats and elect {4} for term 2, while {1} still acts as leader of term 1. This is safe: every majority includes a node that has seen term 2 and rejects {1}.",
         },
         Chapter {
@@ -168,7 +170,9 @@ pub(super) const LOST_LEADER: Script = Script {
         },
         Chapter {
             title: "The others elect a new leader",
-            when: |event| text_contains(event, "is the leader in term 2"),
+            when: |event| {
+                is_election(event) && event.state().is_some_and(|state| state.round == "term 2")
+            },
             text: "{3} misses the heartbeats and wins term 2 with two of three votes. It has every committed entry, as each new leader must (section 5.4.1), but not r2 and r3. It appends a no-op at index 3.",
         },
         Chapter {

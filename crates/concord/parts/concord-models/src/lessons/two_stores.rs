@@ -3,7 +3,8 @@
 use consistency::eventual::{self, EventualStore};
 use consistency::strong;
 use transport::{
-    Context, Describe, Effect, Effects, Input, Process, Recover, Stored, Summary, Time,
+    Context, Describe, Effect, Effects, FinalEvent, Input, Process, Recover, RequestId, Stored,
+    Summary, Time,
 };
 
 use crate::error::TestbedError;
@@ -114,6 +115,13 @@ impl Describe for TwoStores {
             Of::Strong(event) => strong::Store::event(event)? + " (strong)",
             Of::Eventual(event) => EventualStore::event(event)? + " (eventual)",
         })
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        match event {
+            Of::Strong(event) => event.ends(),
+            Of::Eventual(event) => event.ends(),
+        }
     }
 
     fn summary(&self) -> Summary {

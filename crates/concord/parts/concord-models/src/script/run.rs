@@ -128,7 +128,7 @@ impl Player {
         for InFlight { link, message, sent } in &self.in_flight {
             self.diagram.under_way(self.step, lanes(*link), *sent, Raft::message(message));
         }
-        self.diagram.separate_responses(rows::is_response);
+        self.diagram.separate_notifications();
 
         match &end {
             End::Holds => self.diagram.end(Finding::Holds, "no invariant was violated"),
@@ -373,8 +373,15 @@ impl Player {
         let lane = node.0 as usize;
         let (state, rows) = picture(self.running(node)?);
         self.diagram.state_with_rows(self.step, lane, state, rows);
-        for text in self.cluster.take_events(node).iter().filter_map(Raft::event) {
-            self.diagram.told(self.step, lane, text);
+        for event in &self.cluster.take_events(node) {
+            if let Some(text) = Raft::event(event) {
+                self.diagram.emitted(
+                    self.step,
+                    lane,
+                    Raft::responds_to(event).map(|id| id.0),
+                    text,
+                );
+            }
         }
 
         let sent = self.diagram.point(self.step);

@@ -101,7 +101,10 @@ const fn kind_code(kind: &EventKind) -> u8 {
         EventKind::InFlight { .. } => 2,
         EventKind::Request { .. } => 3,
         EventKind::Response { .. } => 4,
-        EventKind::Action { .. } | EventKind::Role { .. } | EventKind::Status { .. } => 5,
+        EventKind::Action { .. }
+        | EventKind::Role { .. }
+        | EventKind::News { .. }
+        | EventKind::Status { .. } => 5,
         EventKind::Step { .. } => 6,
         EventKind::Condition { .. } => 7,
         EventKind::Links { .. } => 8,

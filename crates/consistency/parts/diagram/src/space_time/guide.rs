@@ -42,17 +42,26 @@ impl<'a> Event<'a> {
         }
     }
 
+    /// Returns the ID of the request, if the event was [emitted](SpaceTime::emitted) with one.
+    #[must_use]
+    pub const fn responds_to(&self) -> Option<u64> {
+        match self.moment.kind {
+            EventKind::Response { request, .. } => request,
+            _ => None,
+        }
+    }
+
     /// Returns the state of the event's [node](Self::node).
     #[must_use]
     pub fn state(&self) -> Option<&'a NodeState> {
         self.nodes.get(self.node()?).map(|node| &node.state)
     }
 
-    /// Returns the node's role, if the event is a change of its role or its round.
+    /// Returns the [rank](NodeState::rank) of the node's role, if the event is a change of its role or its round.
     #[must_use]
-    pub fn new_role(&self) -> Option<&'a str> {
+    pub fn new_rank(&self) -> Option<u8> {
         let state = self.state()?;
-        matches!(self.moment.kind, EventKind::Role { .. }).then_some(&state.role)
+        matches!(self.moment.kind, EventKind::Role { .. }).then_some(state.rank)
     }
 
     /// Returns the states of all nodes.

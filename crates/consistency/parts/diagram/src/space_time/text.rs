@@ -35,7 +35,7 @@ impl SpaceTime {
 
     /// Returns the lines of [`text`](Self::text).
     #[must_use]
-    pub fn lines(&self) -> Vec<Line<'_>> {
+    pub fn lines(&self) -> Vec<Line> {
         self.lines_of(|_| true)
     }
 
@@ -47,7 +47,7 @@ impl SpaceTime {
         text
     }
 
-    fn lines_of(&self, is_wanted: fn(&EventKind) -> bool) -> Vec<Line<'_>> {
+    fn lines_of(&self, is_wanted: fn(&EventKind) -> bool) -> Vec<Line> {
         let longest = self.nodes.iter().map(|node| node.name.chars().count()).max();
         let column = longest.unwrap_or(0).saturating_mul(2).saturating_add(7);
         let window = self.window();
@@ -77,11 +77,13 @@ impl SpaceTime {
 
             // Only the first line of an event shows its time.
             let mut margin = format!("{time}  ");
-            lines.extend(self.line(moment, column).split('\n').map(|text| Line {
+            let pattern = moment.pattern.as_ref().map(|text| self.line(moment, text, column));
+            lines.extend(self.line(moment, &moment.text, column).split('\n').map(|text| Line {
                 at_ns: moment.at_ns,
                 kind: line_kind(moment),
                 margin: mem::take(&mut margin),
                 text: text.into(),
+                pattern: pattern.clone(),
             }));
         }
         lines
@@ -98,9 +100,8 @@ impl SpaceTime {
         self.nodes.iter().map(|node| state_line(node, self.shows_crashed_states))
     }
 
-    fn line(&self, moment: &Moment, column: usize) -> String {
+    fn line(&self, moment: &Moment, text: &str, column: usize) -> String {
         let name = |node: &usize| self.nodes.get(*node).map_or("", |node| node.name.as_str());
-        let text = &moment.text;
         let prefix = match &moment.kind {
             EventKind::Received { link, .. } => format!("{} -> {}", name(&link.0), name(&link.1)),
             EventKind::Lost { link, why, .. } => {
@@ -114,24 +115,25 @@ impl SpaceTime {
             EventKind::Request { node } => {
                 return format!("{:<column$}request {text}", name(node));
             }
-            EventKind::Response { node }
+            EventKind::Response { node, .. }
             | EventKind::Action { node }
             | EventKind::Role { node }
+            | EventKind::News { node }
             | EventKind::Status { node }
             | EventKind::Step { node } => name(node).into(),
             EventKind::Condition { .. } | EventKind::Links { .. } | EventKind::Note => {
-                return text.clone();
+                return text.into();
             }
         };
         format!("{prefix:<column$}{text}")
     }
 }
 
-fn line_kind(moment: &Moment) -> LineKind<'_> {
+const fn line_kind(moment: &Moment) -> LineKind {
     match moment.kind {
         EventKind::Received { .. } | EventKind::Lost { .. } => LineKind::Message,
         EventKind::InFlight { .. } => LineKind::InFlight,
-        EventKind::Response { .. } | EventKind::Status { .. } => LineKind::Output(&moment.text),
+        EventKind::News { .. } => LineKind::News,
         _ => LineKind::Other,
     }
 }

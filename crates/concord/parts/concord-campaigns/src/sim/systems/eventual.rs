@@ -185,7 +185,8 @@ impl System for Eventual {
         clients: Self::Clients,
         (invariants, _): Self::Invariants,
     ) -> SeedRun {
-        let (tally, workload) = clients.inner.finish();
+        let (tally, mut workload) = clients.inner.finish();
+        let mut key = invariants.violated_key.clone().or(clients.stalled_key);
 
         // A paused or busy node, or one with a stalled disk, may respond late.
         let was_stalled = invariants.has_slow_step
@@ -197,7 +198,10 @@ impl System for Eventual {
         if outcome.violation.is_none() {
             match workload.check_history() {
                 CheckResult::Holds => {}
-                CheckResult::Violated(violation) => outcome.violation = Some(violation),
+                CheckResult::Violated { key: number, violation } => {
+                    key = Some(KEYS[number as usize].into());
+                    outcome.violation = Some(violation);
+                }
                 CheckResult::Unknown(reason) => {
                     outcome.unknown.get_or_insert(reason);
                 }
@@ -205,7 +209,7 @@ impl System for Eventual {
         }
 
         let evidence = match &outcome.violation {
-            Some(violation) => workload.evidence(&violation.detail),
+            Some(_) => workload.evidence(key.as_ref()),
             None => Vec::new(),
         };
         let mut situations = workload.situations.clone();

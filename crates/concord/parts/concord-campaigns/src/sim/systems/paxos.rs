@@ -58,6 +58,8 @@ impl System for Paxos {
     type Clients = PollingClients;
     type Invariants = Invariants;
 
+    const LEADER_IS_ELECTED: bool = false;
+
     const ABOUT: About = About {
         name: "paxos",
         what: "single-decree Paxos: a cluster that agrees on one value",

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use concord_harness::case::Case;
+use concord_harness::clients::Obstacle;
 use concord_harness::log_bound::LogBound;
 use concord_harness::system::System;
 use concord_harness::violations;
@@ -72,7 +73,7 @@ where
 }
 
 /// Describes two replicas that anti-entropy has yet to make equal.
-fn lag<T>(cx: &WorkloadContext<'_, CrdtStore<T>>) -> Option<String>
+fn lag<T>(cx: &WorkloadContext<'_, CrdtStore<T>>) -> Option<Obstacle>
 where
     T: Crdt + DeserializeOwned + Display + Serialize,
     CrdtStore<T>: Simulated,
@@ -121,9 +122,10 @@ where
 
     fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
-        converged(replicas().map(CrdtStore::store))
-            .map_err(|error| violations::of_rule(error.rule(), &error))
-            .map_err(|violation| keys::with_states(violation, replicas(), state))?;
+        converged(replicas().map(CrdtStore::store)).map_err(|error| {
+            let violation = violations::of_rule(error.rule(), &error);
+            keys::with_states(violation, keys::violated_key(&error), replicas(), state)
+        })?;
 
         let Some(replica) = replicas().next() else {
             return Ok(());

@@ -11,10 +11,11 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::slice;
 use std::time::Duration;
 
 use clocks::VectorClock;
-use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
+use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Obstacle, Repetition};
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::evidence::Evidence;
 use concord_harness::limits::Padding;
@@ -57,10 +58,11 @@ pub(crate) struct StoreClients {
     history: Log,
     /// The highest latency, and the index of its request in `log`.
     slowest: Option<(Duration, usize)>,
+    /// The keys of the request for which these clients have found a violation.
+    violated_keys: Vec<Bytes>,
 }
 
 struct Exchange {
-    key: u64,
     node: NodeId,
     request: Request,
     at: Time,
@@ -104,15 +106,17 @@ impl StoreClients {
             log: Vec::new(),
             history: Log::default(),
             slowest: None,
+            violated_keys: Vec::new(),
         }
     }
 
     /// Checks by latency that the store responds locally: within two fsyncs, even in a partition.
     /// Applies only to a run without pauses, slow steps or slow disks.
-    pub(super) fn check_latency(&self) -> Option<Violation> {
+    pub(super) fn check_latency(&mut self) -> Option<Violation> {
         let (latency, index) = self.slowest?;
         let request = self.log.get(index)?;
         (latency > LATENCY_MAX).then(|| {
+            self.violated_keys = keys_of(&request.request);
             let request = request.evidence();
             let detail =
                 format!("a response took {latency:?}, with no pause and no slow disk: {request}");
@@ -130,10 +134,12 @@ impl StoreClients {
         self.history.stale_read()
     }
 
-    /// The requests and responses for the keys that `detail` mentions.
-    pub(super) fn evidence(&self, detail: &str) -> Vec<Evidence> {
-        let is_named = |exchange: &&Exchange| detail.contains(&format!("k{}", exchange.key));
-        let exchanges: Vec<&Exchange> = self.log.iter().filter(is_named).collect();
+    /// The requests and responses for the key of a violation. Without `key`, they are those for
+    /// the keys of the request that failed a check here.
+    pub(super) fn evidence(&self, key: Option<&Bytes>) -> Vec<Evidence> {
+        let keys = key.map_or(&self.violated_keys[..], slice::from_ref);
+        let is_relevant = |exchange: &&Exchange| keys.contains(exchange.request.key());
+        let exchanges: Vec<&Exchange> = self.log.iter().filter(is_relevant).collect();
         let from = exchanges.len().saturating_sub(EVIDENCE_MAX);
         exchanges[from..].iter().map(|exchange| exchange.evidence()).collect()
     }
@@ -180,6 +186,44 @@ impl StoreClients {
         known.iter().rev().nth(age).cloned().unwrap_or_default()
     }
 
+    /// Records a response, and checks it against its request.
+    fn check_response(
+        &mut self,
+        pending: &Pending,
+        event: Event,
+        now: Time,
+    ) -> Result<Answer, Violation> {
+        self.record(pending, Some((now.since(pending.sent_at), event.clone())));
+        self.checker.borrow_mut().on_response(&pending.request, &event);
+        let reply = match event {
+            Event::Done { reply, .. } => reply,
+            Event::Refused { refusal, .. } => {
+                self.history.rejected(pending.index, now.as_nanos());
+                check_refusal(&pending.request, &refusal)?;
+                return Ok(Answer::Hopeless);
+            }
+            Event::LimitsDiffer { .. } | Event::DiskLost { .. } => {
+                let detail = format!("no limit differs and no disk was lost, but: {event:?}");
+                return Err(Violation::new("answers", detail));
+            }
+        };
+
+        self.history.done(pending.index, &reply, now.as_nanos());
+        if self.checker.borrow().purged(pending.request.key()).is_some() {
+            self.history.purged(pending.index);
+        }
+
+        check_reply(&pending.request, &reply)?;
+        self.check_monotonic(pending, reply.versions())?;
+        self.count_conflicts(&pending.request, reply.versions().siblings().len());
+
+        let index = usize::try_from(pending.key).unwrap_or(0);
+        if let Some(contexts) = self.contexts.get_mut(index) {
+            contexts.push(reply.context());
+        }
+        Ok(Answer::Done)
+    }
+
     /// Checks that a node's context for a key never regresses.
     fn check_monotonic(&mut self, pending: &Pending, versions: &Versions) -> Result<(), Violation> {
         let node_key = (pending.node, pending.request.key().clone());
@@ -208,13 +252,18 @@ impl StoreClients {
             self.slowest = latency.map(|latency| (latency, self.log.len()));
         }
         self.log.push(Exchange {
-            key: pending.key,
             node: pending.node,
             request: pending.request.clone(),
             at: pending.sent_at,
             response,
         });
     }
+}
+
+/// The key of a request, and that of its context.
+fn keys_of(request: &Request) -> Vec<Bytes> {
+    let of_context = request.context().map(CausalContext::key);
+    [request.key()].into_iter().chain(of_context).cloned().collect()
 }
 
 impl Dialogue for StoreClients {
@@ -263,35 +312,8 @@ impl Dialogue for StoreClients {
         event: Event,
         now: Time,
     ) -> Result<Answer, Violation> {
-        self.record(pending, Some((now.since(pending.sent_at), event.clone())));
-        self.checker.borrow_mut().on_response(&pending.request, &event);
-        let reply = match event {
-            Event::Done { reply, .. } => reply,
-            Event::Refused { refusal, .. } => {
-                self.history.rejected(pending.index, now.as_nanos());
-                check_refusal(&pending.request, &refusal)?;
-                return Ok(Answer::Hopeless);
-            }
-            Event::LimitsDiffer { .. } | Event::DiskLost { .. } => {
-                let detail = format!("no limit differs and no disk was lost, but: {event:?}");
-                return Err(Violation::new("answers", detail));
-            }
-        };
-
-        self.history.done(pending.index, &reply, now.as_nanos());
-        if self.checker.borrow().purged(pending.request.key()).is_some() {
-            self.history.purged(pending.index);
-        }
-
-        check_reply(&pending.request, &reply)?;
-        self.check_monotonic(pending, reply.versions())?;
-        self.count_conflicts(&pending.request, reply.versions().siblings().len());
-
-        let index = usize::try_from(pending.key).unwrap_or(0);
-        if let Some(contexts) = self.contexts.get_mut(index) {
-            contexts.push(reply.context());
-        }
-        Ok(Answer::Done)
+        self.check_response(pending, event, now)
+            .inspect_err(|_| self.violated_keys = keys_of(&pending.request))
     }
 
     fn repetition(_: &Pending) -> Repetition {
@@ -334,7 +356,7 @@ impl Load for StoreClients {
         Ok(self.new_operation(kind, LOADED_KEY, newest.unwrap_or_default()))
     }
 
-    fn lag(cx: &WorkloadContext<'_, EventualStore>) -> Option<String> {
+    fn lag(cx: &WorkloadContext<'_, EventualStore>) -> Option<Obstacle> {
         let replicas = cx.nodes().filter_map(|node| cx.process(node));
         keys::difference(replicas, |store| store, keys::state)
     }

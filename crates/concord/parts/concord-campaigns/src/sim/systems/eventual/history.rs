@@ -25,7 +25,7 @@ use consistency::model::{
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Limits, Value, Verdict, causal};
 use simulator::Violation;
-use transport::NodeId;
+use transport::{NodeId, RequestId};
 
 use super::stale_read::{Response, StaleRead};
 
@@ -40,6 +40,7 @@ pub(super) struct Log {
 
 #[derive(Debug)]
 struct Entry {
+    id: RequestId,
     key: u64,
     node: NodeId,
     call: Moment,
@@ -87,6 +88,7 @@ impl Log {
         };
         let call = self.moment(time_ns);
         self.entries.push(Entry {
+            id: request.id(),
             key,
             node,
             call,
@@ -208,7 +210,7 @@ impl Log {
 #[derive(Debug, PartialEq)]
 pub(super) enum CheckResult {
     Holds,
-    Violated(Violation),
+    Violated { key: u64, violation: Violation },
     Unknown(String),
 }
 
@@ -233,7 +235,7 @@ fn check_key(key: u64, level: Consistency, ops: &[RegisterOp]) -> CheckResult {
             let operations = operations.filter_map(|&OperationId(index)| ops.get(index));
             let evidence: Vec<_> = operations.map(|op| Evidence::of(&model, op)).collect();
             let detail = format!("k{key}, {}: {}", anomaly.rule.name, Evidence::join(&evidence));
-            CheckResult::Violated(Violation::new(level.name(), detail))
+            CheckResult::Violated { key, violation: Violation::new(level.name(), detail) }
         }
         Judgement::Unknown(reason) => unknown(reason.to_string()),
         Judgement::NotCheckable(reason) => unknown(reason.to_string()),
@@ -286,7 +288,7 @@ impl Entry {
             None => versions.values().next(),
         };
         let value = value.map_or_else(|| "nil".to_owned(), transport::Bytes::abbreviated);
-        Some(Response { node: self.node, at_ns: at.time_ns?, value })
+        Some(Response { id: self.id, node: self.node, at_ns: at.time_ns?, value })
     }
 
     /// Whether this put completed before `get` started, but the result of `get` does not cover it.
@@ -329,7 +331,6 @@ fn sequential((index, op): (u64, &RegisterOp)) -> RegisterOp {
 mod tests {
     use clocks::VectorClock;
     use consistency::eventual::KeyVersions;
-    use transport::RequestId;
 
     use super::*;
 
@@ -400,7 +401,7 @@ mod tests {
         fn violated_rule(&self) -> Option<String> {
             match self.log.check(1) {
                 CheckResult::Holds => None,
-                CheckResult::Violated(violation) => Some(violation.rule),
+                CheckResult::Violated { violation, .. } => Some(violation.rule),
                 CheckResult::Unknown(reason) => panic!("{reason}"),
             }
         }

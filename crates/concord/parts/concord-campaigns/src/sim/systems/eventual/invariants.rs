@@ -15,9 +15,9 @@ use concord_harness::violations;
 use consistency::eventual::EventualStore;
 use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, converged};
 use simulator::{Cluster, Observer, Violation};
-use transport::NodeId;
+use transport::{Bytes, NodeId};
 
-use super::keys::{state, state_bytes, with_states};
+use super::keys::{state, state_bytes, violated_key, with_states};
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
@@ -26,11 +26,19 @@ pub(crate) struct Invariants {
     log_bound: LogBound,
     /// Whether a node has finished a slow step, during which its clients had to wait.
     pub(super) has_slow_step: bool,
+    /// The key of the violation, if this observer has found one.
+    pub(super) violated_key: Option<Bytes>,
 }
 
 impl Invariants {
     pub(crate) const fn new(checker: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
-        Self { checker, disk_checks: DiskChecks::new(), log_bound, has_slow_step: false }
+        Self {
+            checker,
+            disk_checks: DiskChecks::new(),
+            log_bound,
+            has_slow_step: false,
+            violated_key: None,
+        }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
@@ -41,15 +49,20 @@ impl Invariants {
     fn check_disks(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
         let mut checker = self.checker.borrow_mut();
-        checker.acknowledged_is_durable(recovered).map_err(|error| to_violation(&error, recovered))
+        checker
+            .acknowledged_is_durable(recovered)
+            .map_err(|error| to_violation(&mut self.violated_key, &error, recovered))
     }
 }
 
+/// Converts an error, and stores its key in `key`.
 fn to_violation<'a>(
+    key: &mut Option<Bytes>,
     error: &InvariantViolation,
     replicas: impl IntoIterator<Item = &'a EventualStore>,
 ) -> Violation {
-    with_states(violations::of_rule(error.rule(), error), replicas, state)
+    *key = violated_key(error).cloned();
+    with_states(violations::of_rule(error.rule(), error), key.as_ref(), replicas, state)
 }
 
 impl Observer<EventualStore> for Invariants {
@@ -63,7 +76,7 @@ impl Observer<EventualStore> for Invariants {
             self.checker
                 .borrow_mut()
                 .observe(store)
-                .map_err(|error| to_violation(&error, replicas))?;
+                .map_err(|error| to_violation(&mut self.violated_key, &error, replicas))?;
             if store.messages_refused() > 0 {
                 let detail = format!("{node} rejected a message that a member had sent");
                 return Err(Violation::new("members-agree", detail));
@@ -91,6 +104,7 @@ impl Observer<EventualStore> for Invariants {
     fn at_end(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         self.check_disks(cluster)?;
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
-        converged(replicas()).map_err(|error| to_violation(&error, replicas()))
+        converged(replicas())
+            .map_err(|error| to_violation(&mut self.violated_key, &error, replicas()))
     }
 }

@@ -1,8 +1,10 @@
 //! The keys of the store campaigns, and descriptions of their state at each replica.
 
-use concord_harness::clients::LOADED_KEY;
+use concord_harness::clients::{LOADED_KEY, Obstacle};
+use consistency::eventual::invariants::InvariantViolation;
 use consistency::eventual::{EventualStore, Versions};
 use simulator::Violation;
+use transport::Bytes;
 
 /// The key space. It is small so that clients conflict, but has one more key than a store with
 /// small limits can hold.
@@ -16,13 +18,29 @@ fn unloaded() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter().filter(|key| *key != KEYS[LOADED_KEY as usize])
 }
 
-/// Appends each replica's state of the key that a violation names.
+/// The key for which an invariant of the eventual store is violated.
+pub(crate) const fn violated_key(error: &InvariantViolation) -> Option<&Bytes> {
+    match error {
+        InvariantViolation::ClockWentBack { key, .. }
+        | InvariantViolation::DotNamesTwo { key, .. }
+        | InvariantViolation::Resurrected { key, .. }
+        | InvariantViolation::Dropped { key, .. }
+        | InvariantViolation::NotReplaced { key, .. }
+        | InvariantViolation::WriteNotDurable { key, .. }
+        | InvariantViolation::DeleteNotDurable { key, .. }
+        | InvariantViolation::Diverged { key, .. } => Some(key),
+        _ => None,
+    }
+}
+
+/// Appends each replica's state of the key to a violation.
 pub(crate) fn with_states<'a, P: 'a>(
     mut violation: Violation,
+    key: Option<&Bytes>,
     replicas: impl IntoIterator<Item = &'a P>,
     state: impl Fn(&P, &str) -> String,
 ) -> Violation {
-    if let Some(key) = KEYS.into_iter().find(|key| violation.detail.contains(key)) {
+    if let Some(key) = key.and_then(|key| str::from_utf8(key).ok()) {
         for replica in replicas {
             violation.detail += &format!("; {}", state(replica, key));
         }
@@ -36,14 +54,15 @@ pub(crate) fn difference<'a, P: 'a>(
     mut replicas: impl Iterator<Item = &'a P>,
     store: impl Fn(&'a P) -> &'a EventualStore,
     state: impl Fn(&P, &str) -> String,
-) -> Option<String> {
+) -> Option<Obstacle> {
     let live = |replica, key: &str| -> Option<&Versions> {
         store(replica).versions(key.as_bytes()).filter(|versions| !versions.is_tombstone())
     };
     let first = replicas.next()?;
     replicas.find_map(|other| {
         let key = unloaded().find(|key| live(first, key) != live(other, key))?;
-        Some(format!("{key} still differs: {}; {}", state(first, key), state(other, key)))
+        let text = format!("{key} still differs: {}; {}", state(first, key), state(other, key));
+        Some(Obstacle { text, key: Some(key.into()) })
     })
 }
 

@@ -1,8 +1,7 @@
 //! A stale read in a run of the eventual store, and the report chapters that explain it.
 
-use simulator::diagram::space_time::{Event, SpaceTime};
-use transport::NodeId;
-use transport::phrases::{NEW_VALUES, RESPONSE};
+use simulator::diagram::space_time::{EventId, SpaceTime};
+use transport::{NodeId, RequestId};
 
 /// A read that began after a write was acknowledged, at a replica that lacked the write.
 #[derive(Debug)]
@@ -17,6 +16,7 @@ pub(super) struct StaleRead {
 /// The response to an operation.
 #[derive(Debug)]
 pub(super) struct Response {
+    pub(super) id: RequestId,
     pub(super) node: NodeId,
     pub(super) at_ns: u64,
     /// The value written or read, as the trace prints it.
@@ -24,12 +24,8 @@ pub(super) struct Response {
 }
 
 impl Response {
-    /// Whether the event is a response of this node at this time that contains this value.
-    fn matches_event(&self, event: &Event<'_>) -> bool {
-        event.at_ns() == self.at_ns
-            && event.node() == Some(self.node.0 as usize)
-            && event.text().starts_with(RESPONSE)
-            && format!("{} ", event.text()).contains(&format!(" {} ", self.value))
+    fn find_in(&self, diagram: &SpaceTime) -> Option<EventId> {
+        diagram.find(None, &|event| event.responds_to() == Some(self.id.0))
     }
 }
 
@@ -40,7 +36,7 @@ impl StaleRead {
         diagram.about(format!("Not linearizable, by design: {}.", evidence.join("; ")));
 
         let (writer, reader) = (write.node, read.node);
-        if let Some(event) = diagram.find(None, &|event| write.matches_event(event)) {
+        if let Some(event) = write.find_in(diagram) {
             let text = format!(
                 "{writer} has stored k{key} = {} and responds to its client. It does not wait for \
                  the other replicas.",
@@ -49,9 +45,7 @@ impl StaleRead {
             diagram.chapter(event, "The write is acknowledged", text);
         }
 
-        let Some(event) = diagram
-            .find(None, &|event| read.matches_event(event) && !event.text().contains(NEW_VALUES))
-        else {
+        let Some(event) = read.find_in(diagram) else {
             let from_ms = write.at_ns / 1_000_000;
             return diagram.about(format!(
                 "The stale read is outside this part of the run. Use --from-ms {} to see it.",

@@ -10,9 +10,8 @@ use std::time::Duration;
 use concord_harness::nested;
 use serde::{Deserialize, Serialize};
 use transport::groups::{self, Groups, Request};
-use transport::phrases::REJECTS;
 use transport::{
-    Context, Describe, Effects, Input, NodeId, Process, Recover, Stored, Summary, Time,
+    Context, Describe, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Summary, Time,
 };
 
 /// The time for which a journal collects values before it copies them to its peer.
@@ -150,12 +149,21 @@ impl Describe for Node {
                 Report::Appended(value) => format!("{group} has appended {value}"),
                 Report::Copied(value) => format!("{group} has stored a copy of {value}"),
             },
-            Event::Absent { group, request } => format!("{REJECTS} {request}: {group} is not open"),
+            Event::Absent { group, request } => format!("rejects {request}: {group} is not open"),
             Event::Opened { group } => format!("opens {group}"),
-            Event::Refused { group, refusal } => format!("{REJECTS} {group}: {refusal}"),
+            Event::Refused { group, refusal } => format!("rejects {group}: {refusal}"),
             Event::Closed { group } => format!("closes {group}"),
             _ => return None,
         })
+    }
+
+    fn responds_to(event: &Self::Event) -> Option<RequestId> {
+        // These requests have no ID, so their value or their group identifies them.
+        match event {
+            groups::Event::Absent { request, .. } => Some(RequestId(*request)),
+            groups::Event::Refused { group, .. } => Some(RequestId(group.0)),
+            _ => None,
+        }
     }
 
     fn summary(&self) -> Summary {

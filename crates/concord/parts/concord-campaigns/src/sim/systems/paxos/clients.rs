@@ -14,7 +14,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::{Case, nanos};
-use concord_harness::clients::{Answer, Dialogue, Kind, Load, Repetition, any_node, backoff};
+use concord_harness::clients::{
+    Answer, Dialogue, Kind, Load, Obstacle, Repetition, any_node, backoff,
+};
 use concord_harness::disks::LostDisks;
 use concord_harness::linearizable::KvHistory;
 use consistency::Value;
@@ -253,7 +255,7 @@ impl Load for Proposals {
     }
 
     /// A node that serves a proposal knows the decision, and has nothing else to catch up on.
-    fn lag(_: &Cx<'_>) -> Option<String> {
+    fn lag(_: &Cx<'_>) -> Option<Obstacle> {
         None
     }
 }

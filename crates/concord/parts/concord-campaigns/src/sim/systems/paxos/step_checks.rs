@@ -199,12 +199,15 @@ fn accepted_ballot(node: &Node) -> Option<Ballot> {
 /// A node with its promise and its proposal, or with its decision.
 pub(super) fn describe(node: &Node) -> String {
     let id = node.config().id();
-    match node.phase() {
-        Phase::Rejoining => format!("{id} is rejoining"),
-        _ if node.decided().is_none() && node.acceptor().promised().is_none() => {
-            format!("{id} has promised nothing and {}", node.summary().rest)
-        }
-        _ => format!("{id} has {}", node.summary().rest.replace("  ", " and ")),
+    let accepted = match node.acceptor().accepted() {
+        Some(Proposal { ballot, value }) => format!("{value} in {ballot}"),
+        None => "nothing".to_owned(),
+    };
+    match (node.phase(), node.decided(), node.acceptor().promised()) {
+        (Phase::Rejoining, ..) => format!("{id} is rejoining"),
+        (_, Some(value), _) => format!("{id} has decided {value}"),
+        (_, None, Some(ballot)) => format!("{id} has promised {ballot} and accepted {accepted}"),
+        (_, None, None) => format!("{id} has promised nothing and accepted {accepted}"),
     }
 }
 

@@ -9,7 +9,8 @@ use concord_harness::nested;
 use kv::{Command, Event, Kv, Machine, Request};
 use raft_core::{Message, Raft, Record, RecoverError};
 use transport::{
-    Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Stored, Summary, Time,
+    Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, RequestId, Stored,
+    Summary, Time,
 };
 
 use super::database::{Database, Disk, SnapshotKind, State};
@@ -118,12 +119,20 @@ impl Describe for KvNode {
         Kv::message(message)
     }
 
+    fn message_pattern(message: &Message<Command>) -> Option<String> {
+        Kv::message_pattern(message)
+    }
+
     fn request(request: &Request) -> String {
         Kv::request(request)
     }
 
     fn event(event: &Event) -> Option<String> {
         Kv::event(event)
+    }
+
+    fn responds_to(event: &Event) -> Option<RequestId> {
+        Kv::responds_to(event)
     }
 
     fn summary(&self) -> Summary {

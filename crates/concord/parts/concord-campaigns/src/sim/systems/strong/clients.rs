@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::Case;
-use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
+use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Obstacle, Repetition};
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::disks::LostDisks;
 use concord_harness::limits::Padding;
@@ -234,10 +234,10 @@ impl Load for Registers {
     }
 
     /// The store has no anti-entropy: only a rejoining replica has to catch up.
-    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {
         let is_rejoining = |store: &Store| store.standing() != Standing::Member;
         let node = cx.nodes().find(|&node| cx.process(node).is_some_and(is_rejoining))?;
-        Some(format!("{node} has not rejoined"))
+        Some(Obstacle::without_key(format!("{node} has not rejoined")))
     }
 
     fn tombstones(store: &Store) -> Vec<Bytes> {

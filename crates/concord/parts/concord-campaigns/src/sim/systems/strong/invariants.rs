@@ -43,16 +43,28 @@ impl Invariants {
         let recovered = self.disk_checks.recovered(cluster)?;
         one_value_per_timestamp(recovered)
             .and_then(|()| self.checker.borrow().acknowledged_is_durable(recovered))
-            .map_err(|error| {
-                with_states(to_violation(error), recovered, |store, key| {
-                    state(store, key) + " on disk"
-                })
-            })
+            .map_err(|error| explain(error, recovered, |store, key| state(store, key) + " on disk"))
     }
 }
 
 pub(super) fn to_violation(error: InvariantViolation) -> Violation {
     violations::of_rule(error.rule(), &error)
+}
+
+/// Converts an error, and appends each replica's state of its key.
+fn explain<'a>(
+    error: InvariantViolation,
+    replicas: impl IntoIterator<Item = &'a Store>,
+    state: impl Fn(&Store, &str) -> String,
+) -> Violation {
+    let key = match &error {
+        InvariantViolation::WentBack { key, .. }
+        | InvariantViolation::TwoValues { key, .. }
+        | InvariantViolation::NotDurable { key, .. }
+        | InvariantViolation::WrittenTwice { key, .. } => Some(key.clone()),
+        _ => None,
+    };
+    with_states(to_violation(error), key.as_ref(), replicas, state)
 }
 
 /// The version of a key at one replica.
@@ -78,7 +90,7 @@ impl Observer<Store> for Invariants {
         if let Some(store) = cluster.process(node) {
             let replicas = cluster.nodes().filter_map(|node| cluster.process(node));
             let observed = self.checker.borrow_mut().observe(store);
-            observed.map_err(|error| with_states(to_violation(error), replicas, state))?;
+            observed.map_err(|error| explain(error, replicas, state))?;
         }
         self.log_bound.check(node, cluster, state_bytes)?;
         if self.disk_checks.is_due(cluster) {

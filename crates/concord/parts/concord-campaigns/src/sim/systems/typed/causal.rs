@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{
-    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::evidence::Evidence;
@@ -338,7 +338,7 @@ impl Load for Sessions {
         self.access(client, kind, LOADED_KEY, cx.now())
     }
 
-    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {
         super::lag(cx)
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{
-    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::limits::pick;
@@ -240,7 +240,7 @@ impl Load for Updates {
         Ok(Access::draw(kind, LOADED_KEY, cx))
     }
 
-    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {
         super::lag(cx)
     }
 }

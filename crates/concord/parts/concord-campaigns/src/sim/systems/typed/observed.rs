@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{
-    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, PurgeTraffic, Repetition,
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, PurgeTraffic, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::limits::{pick, sometimes};
@@ -361,7 +361,7 @@ impl Load for Editors {
         Ok(self.edit(client, key, action))
     }
 
-    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
+    fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {
         super::lag(cx)
     }
 
