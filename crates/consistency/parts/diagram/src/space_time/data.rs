@@ -59,7 +59,7 @@ impl SpaceTime {
 /// `[time, kind, node, text, state, other, sent at, sent index, reason, alternatives]`. Trailing
 /// fields may be absent.
 fn moment(moment: &Moment, before: u64, texts: &mut Texts) -> String {
-    let Moment { at_ns, kind, text, state, others } = moment;
+    let Moment { at_ns, kind, text, state, others, .. } = moment;
     let text = texts.intern(text);
     let state =
         state.as_ref().map_or_else(|| "null".into(), |(state, rows)| texts.state(state, rows));
