@@ -49,6 +49,13 @@ fn plans_give_the_same_figures() {
 }
 
 #[test]
+fn shards_are_merged() {
+    for name in ["holds", "violated", "sim"] {
+        assert_same_json("merge", &format!("shards-55605d8/{name}.shards"));
+    }
+}
+
+#[test]
 fn exercises_get_the_same_verdicts() {
     for name in ["lists", "nil", "operations", "transactions"] {
         assert_same_json("check --consistency all", &format!("exercises-c9f0aa9c/{name}.txt"));
@@ -72,5 +79,20 @@ fn raft_scripts_end_in_the_same_states() {
         let (_, end) = output.out.split_once("At the end:").expect("the final states");
         let expected = fs::read_to_string(dir.join(format!("{name}.out"))).expect("the output");
         assert_eq!(final_states(end), final_states(&expected), "{name}");
+    }
+}
+
+/// The file has every option of `redis`, also those that only earlier releases set.
+#[test]
+fn redis_replay_file_with_window_is_shown() {
+    let path = data("replay/redis-b449b6fd.json");
+    let file: Value = serde_json::from_slice(&fs::read(&path).expect("a file")).expect("JSON");
+    let rule = file["violation"]["rule"].as_str().expect("the recorded rule");
+
+    // This build lacks the injected bug, so the run differs.
+    let output = concord(&temp_dir("stored"), &["replay", path.to_str().expect("a UTF-8 path")]);
+    assert_eq!(output.code, 3, "{output:?}");
+    for part in ["all faults healed", " response r", "Not the recorded run", rule] {
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
 }
