@@ -89,11 +89,19 @@ fn directories_of_entry_version_1_are_opened() {
 }
 
 #[test]
+fn directories_of_entry_version_2_are_opened() {
+    open::<Memory>("a0a09a95-memory");
+    open::<Disk>("a0a09a95-disk");
+}
+
+#[test]
 fn directories_of_entry_version_3_are_opened() {
     assert_eq!(open::<Memory>("82da3aaf-memory"), Origin::Empty);
+    assert_eq!(open::<Disk>("82da3aaf-disk"), Origin::Empty);
 }
 
 #[test]
 fn restored_directories_keep_their_origin() {
     assert_eq!(open::<Memory>("82da3aaf-memory-restored"), Origin::Backup(6_516_905_296_830));
+    assert_eq!(open::<Disk>("82da3aaf-disk-restored"), Origin::Backup(6_486_271_081_151));
 }
