@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use stores::crdt::{OrSet, SetUpdate};
+use stores::eventual::typed::{self, CrdtStore, Session};
 use stores::quorum::QuorumSystem;
 use stores::{eventual, registers, strong};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
@@ -59,4 +61,33 @@ fn stored_reservations_raise_the_next_floor() {
     let write = call(strong::Request::Write { id: ID, key: "x".into(), value: Some("2".into()) });
     let strong::Event::Written { timestamp, .. } = write else { panic!("{write:?}") };
     assert_eq!(timestamp.counter, (2 << 32) + 2);
+}
+
+#[test]
+fn crdt_store_reads_log_and_token_of_version_1() {
+    let stored = include_str!("../data/log-crdt-a0a09a95.txt");
+    let config = |id| typed::Config::new(id, NODES).unwrap();
+    let mut cluster = Cluster::<CrdtStore<OrSet<u8>>>::new(NODES, config);
+    for node in NODES {
+        cluster.replace_disk(node, fixture::records(&node.to_string(), stored)).unwrap();
+    }
+    let mut cluster = cluster.start().unwrap();
+    cluster.settle().unwrap();
+
+    let mut call = |node: usize, request| {
+        cluster.request(NODES[node], request).unwrap();
+        cluster.settle().unwrap();
+        match cluster.take_events(NODES[node]).pop() {
+            Some(typed::Event::Done { value, .. }) => value.map(|set| set.to_string()),
+            other => panic!("unexpected response: {other:?}"),
+        }
+    };
+    assert_eq!(call(0, typed::Request::get(ID, "x")).unwrap(), "{2, 3}");
+    assert_eq!(call(0, typed::Request::get(ID, "gone")), None);
+
+    // The token holds what its session has read, so its delete spares a later element.
+    let session: Session = fixture::value("token", stored);
+    call(1, typed::Request::update(ID, "x", SetUpdate::Insert(4)));
+    call(2, typed::Request::delete(ID, "x").in_session(session));
+    assert_eq!(call(2, typed::Request::get(ID, "x")).unwrap(), "{4}");
 }
