@@ -1,7 +1,10 @@
 //! Format compatibility: `Replay` strings of earlier releases, and the names in replay files.
+#![cfg(feature = "checker")]
 
 use simulator::{Choices, Delay, Fault, Links, Replay};
 use testkit::fixture::assert_variants;
+
+use crate::register::{Mode, campaign, test};
 
 /// What the example `chain_replication` of release 01e0c4d9 printed.
 const MINIMIZED: &str = "seed=0 faults=disk-failure options=0 clients=3 turns=6 choices=\
@@ -24,11 +27,8 @@ fn replay_strings_keep_their_meaning() {
 }
 
 /// Only the build that wrote a replay must repeat its run, but every later one shows a run.
-#[cfg(feature = "checker")]
 #[test]
 fn replay_string_of_earlier_release_is_shown() {
-    use crate::register::{Mode, campaign, test};
-
     let test = test(campaign(&[Mode::Correct], "disk-failure"));
     let (report, diagram) = test.replay(&MINIMIZED.parse().unwrap()).unwrap();
     assert!(report.failure.is_none(), "{report}");
