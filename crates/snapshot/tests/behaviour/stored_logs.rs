@@ -6,7 +6,7 @@
 use std::convert::Infallible;
 
 use snapshot::fifo::{Fifo, FifoConfig, FrameBody};
-use snapshot::restore::{CheckedRestore, Restored};
+use snapshot::restore::{CheckedRestore, Restored, RestoredConfig};
 use snapshot::trace::{TraceKind, Traced, TracedConfig};
 use snapshot::verify::Journaled;
 use snapshot::{
@@ -52,11 +52,19 @@ impl Recover for Sum {
     }
 }
 
+/// That release would have continued as incarnation 4. Numbers now have a random part, with the
+/// count of restarts above it, so all stored numbers of that release count as the first start.
 #[test]
-fn fifo_recovers_its_incarnation() {
-    let config = FifoConfig::new(A, [A, B], ());
-    let node = Fifo::<Sum>::recover(&config, fixture::log("fifo", LOGS)).unwrap();
-    assert_eq!((node.process().0, node.incarnation()), (14, 4));
+fn fifo_continues_above_its_stored_incarnation() {
+    let mut cluster = Cluster::<Fifo<Sum>>::new([A, B], |node| FifoConfig::new(node, [A, B], ()));
+    cluster.replace_disk(A, fixture::records("fifo", LOGS)).unwrap();
+    let mut cluster = cluster.start().unwrap();
+    cluster.settle().unwrap();
+
+    let node = cluster.running(A).unwrap();
+    assert_eq!((node.process().0, node.incarnation()), (14, 2));
+    let newest = cluster.nodes()[&A].disk().durable().last().unwrap();
+    assert!(newest.record.incarnation >= 4, "{newest:?}");
 }
 
 #[test]
@@ -79,7 +87,7 @@ fn journaled_recovers_its_process() {
     assert_eq!(node.process().0, 14);
 }
 
-/// The snapshot from which the log `restored` began.
+/// The snapshot from which the logs `restored` and `checked` began.
 fn origin() -> GlobalSnapshot<u64, u64> {
     GlobalSnapshot {
         id: SnapshotId { initiator: B, incarnation: 2, number: 3 },
@@ -90,10 +98,20 @@ fn origin() -> GlobalSnapshot<u64, u64> {
 
 #[test]
 fn restored_log_is_not_restored_again() {
-    let configs = origin().restore_checked(1, [A, B], |_, &sum| ((), vec![sum])).unwrap();
-    let mut cluster = Cluster::<Restored<Sum>>::new([A, B], |node| configs[&node].part.clone());
+    let config = |node| RestoredConfig::new(node, &origin(), (), vec![100]);
+    let mut cluster = Cluster::<Restored<Sum>>::new([A, B], config);
     cluster.replace_disk(A, fixture::records("restored", LOGS)).unwrap();
     assert_eq!(cluster.start().unwrap().running(A).unwrap().process().0, 110);
+}
+
+#[test]
+fn checked_log_belongs_to_its_generation() {
+    let sum = |generation| {
+        let configs = origin().restore_checked(generation, [A, B], |_, &sum| ((), vec![sum]));
+        let log = fixture::log("checked", LOGS);
+        CheckedRestore::<Sum>::recover(&configs.unwrap()[&A], log).ok().map(|it| it.process().0)
+    };
+    assert_eq!([sum(4), sum(5)], [Some(110), None]);
 }
 
 #[test]
