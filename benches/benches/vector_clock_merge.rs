@@ -12,10 +12,8 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use benches::clocks::{
-    Chain, Changing, Contender, Curve, Effort, Messages, Plot, Receives, merge, summary,
-};
-use benches::{Error, Options, ended, has_filter, print_line};
+use benches::clocks::{Chain, Changing, Curve, Messages, Plot, Receives, merge, summary};
+use benches::{Contender, Effort, Error, Options, ended, has_filter, print_line};
 use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
 
 const DEFAULT_CONTENDERS: [&str; 2] = [merge::OURS, merge::HASH_MAP];

@@ -1,17 +1,13 @@
 //! Benchmarks of logical clocks against other libraries (*peers*), in CPU nanoseconds per
 //! operation.
 //!
-//! A [`Contender`] is one implementation, which runs a batch (*lap*) of operations at a time.
-//! [`time`] checks that all contenders compute the same result, then measures them in interleaved
-//! rounds. Each submodule defines the contenders of one case.
+//! Each submodule defines the [contenders](crate::Contender) of one case, which
+//! [`time`](crate::time) measures.
 
 mod by_hand;
 
 mod chart;
 pub use chart::{Line, Picture, chart};
-
-mod contender;
-pub use contender::{Contender, Effort, Timed, time, time_anew};
 
 mod curve;
 pub use curve::{Curve, Plot};
@@ -25,16 +21,8 @@ pub use map::{Fx, FxClock, MapClock, SipClock};
 mod messages;
 pub use messages::Messages;
 
-#[cfg(feature = "suite")]
-mod page;
-#[cfg(feature = "suite")]
-pub use page::{On, Page, Size};
-
 mod receive;
 pub use receive::Receives;
-
-mod row;
-pub use row::{Bar, Row};
 
 #[cfg(feature = "suite")]
 mod speed;
@@ -43,9 +31,6 @@ pub use speed::cycles_per_ns;
 
 mod summary;
 pub use summary::summary;
-
-mod targets;
-pub use targets::merge_targets;
 
 mod versions;
 pub use versions::Versions;

@@ -58,6 +58,12 @@ pub enum Error {
         /// The cause.
         why: String,
     },
+    /// The contender timed out, crashed or is not installed. The others are still measured.
+    #[error("{why}")]
+    Unfinished {
+        /// The cause.
+        why: String,
+    },
     /// The number of samples is zero.
     #[error("at least one sample is needed")]
     NoSamples,

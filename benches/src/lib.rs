@@ -1,12 +1,12 @@
 #![doc = include_str!("../README.md")]
 
-#[cfg(feature = "suite")]
-mod compare;
-#[cfg(feature = "suite")]
-pub use compare::{Comparison, Cost, Rate, interleave};
-
 mod error;
 pub use error::{Error, ended, print_json, print_line};
+
+mod harness;
+#[cfg(feature = "suite")]
+pub use harness::Isolation;
+pub use harness::{Contender, Effort, Round, Timed, interleave, repeat, time, time_anew};
 
 mod measure;
 pub use measure::{CLOCK, Sample, Usage, cpu_ns, measure, name_clock};
@@ -14,10 +14,8 @@ pub use measure::{CLOCK, Sample, Usage, cpu_ns, measure, name_clock};
 mod options;
 pub use options::{Options, has_filter};
 
-#[cfg(feature = "suite")]
 mod report;
-#[cfg(feature = "suite")]
-pub use report::Report;
+pub use report::{Report, Row, format_rows};
 
 mod spread;
 pub use spread::Spread;

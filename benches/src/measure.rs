@@ -1,7 +1,6 @@
 //! Resource measurement: CPU time of the process, and allocations of the current thread.
 //!
-//! Allocations are counted only with the feature `counted`. Otherwise a [`Usage`] has zeros, and the
-//! figures derived from it are NaN, which JSON shows as `null`.
+//! Allocations are counted only with the feature `counted`. Otherwise a [`Usage`] has zeros.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,32 +28,6 @@ pub struct Sample {
     /// The cost of the run.
     #[serde(flatten)]
     pub usage: Usage,
-}
-
-impl Sample {
-    /// Operations per second of CPU time.
-    ///
-    /// ```
-    /// use benches::{Sample, Usage};
-    /// let usage = Usage { cpu_ns: 500_000_000, ..Usage::default() };
-    /// let sample = Sample { operations: 1_000, messages: 0, usage };
-    /// assert_eq!(sample.rate(), 2_000.0);
-    /// ```
-    #[must_use]
-    pub fn rate(&self) -> f64 {
-        self.operations as f64 * 1e9 / self.usage.cpu_ns.max(1) as f64
-    }
-
-    /// Divides `count` by the number of operations.
-    ///
-    /// ```
-    /// let sample = benches::Sample { operations: 4, messages: 10, ..Default::default() };
-    /// assert_eq!(sample.per_operation(sample.messages), 2.5);
-    /// ```
-    #[must_use]
-    pub fn per_operation(&self, count: u64) -> f64 {
-        count as f64 / self.operations.max(1) as f64
-    }
 }
 
 /// Runs `work`, and returns its result and resource usage.
@@ -94,17 +67,6 @@ pub fn measure<T>(work: impl FnOnce() -> T) -> (T, Usage) {
 pub fn name_clock(text: &str) -> String {
     let time = if cfg!(unix) { "user and system time" } else { "elapsed real time" };
     text.replace("{clock}", CLOCK).replace("{time}", time)
-}
-
-/// Returns a figure that is derived from allocations, or NaN if those are not counted.
-pub(crate) const fn if_counted(figure: f64) -> f64 {
-    if cfg!(feature = "counted") { figure } else { f64::NAN }
-}
-
-/// Formats such a figure.
-#[cfg(feature = "suite")]
-pub(crate) fn format_counted(figure: f64, decimals: usize) -> String {
-    if figure.is_nan() { "-".to_owned() } else { format!("{figure:.decimals$}") }
 }
 
 /// CPU time this process has used, user and system, all threads, in nanoseconds.

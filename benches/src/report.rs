@@ -1,49 +1,58 @@
-//! Output of throughput benchmarks: a text table, or JSON lines.
+//! The output of every benchmark: text tables, or JSON lines.
 
-use crate::error::{note, print_line};
-use crate::measure::format_counted;
-use crate::{CLOCK, Comparison, Error, Rate, Spread};
+mod row;
+pub use row::Row;
+
+mod table;
+pub use table::format_rows;
+pub(crate) use table::{format_table, line, number, times};
+
+use serde::Serialize;
+
+use crate::error::note;
+use crate::{Error, Options, print_json, print_line};
 
 /// Prints rows as they are measured.
 ///
 /// In text mode, everything goes to standard output. In JSON mode, standard output has only one
 /// object per row, and explanatory text goes to standard error.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Report {
     bench: &'static str,
-    /// The counted operation, in the singular.
-    operation: &'static str,
-    unit: &'static str,
-    bar: Option<f64>,
-    json: bool,
+    kernel: Option<String>,
+    #[serde(skip)]
+    is_json: bool,
+}
+
+/// A line of JSON: the fields of the report, and those of one row.
+#[derive(Serialize)]
+struct Object<'a> {
+    #[serde(flatten)]
+    report: &'a Report,
+    #[serde(flatten)]
+    row: &'a Row,
 }
 
 impl Report {
-    /// Creates the report of `bench`. `operation` names the counted operation, in the singular.
+    /// Creates the report of the program `bench`.
     #[must_use]
-    pub const fn new(
-        bench: &'static str,
-        operation: &'static str,
-        unit: &'static str,
-        json: bool,
-    ) -> Self {
-        Self { bench, operation, unit, bar: None, json }
+    pub const fn new(bench: &'static str, options: Options) -> Self {
+        Self { bench, kernel: None, is_json: options.json }
     }
 
-    /// Sets the project's target for the ratio of our speed to a competitor's.
+    /// Names the SIMD kernel of our dense clocks in each JSON row.
     #[must_use]
-    pub const fn with_bar(mut self, ratio: f64) -> Self {
-        self.bar = Some(ratio);
-        self
+    pub fn with_kernel(self, kernel: clocks::kernel::Kernel) -> Self {
+        Self { kernel: Some(kernel.to_string()), ..self }
     }
 
     /// Prints explanatory text, such as the method or a caveat.
     ///
     /// # Errors
     ///
-    /// [`Error::Output`].
+    /// [`Error::Closed`], [`Error::Output`].
     pub fn prose(&self, text: &str) -> Result<(), Error> {
-        if self.json {
+        if self.is_json {
             note(text);
             Ok(())
         } else {
@@ -51,117 +60,61 @@ impl Report {
         }
     }
 
-    /// Prints a row of a custom table: `text` in text mode, or `row` in JSON mode.
+    /// Prints rows as a table under `title`, or as JSON.
     ///
     /// # Errors
     ///
-    /// [`Error::Output`].
-    pub fn row(&self, text: &str, row: &impl serde::Serialize) -> Result<(), Error> {
-        if !self.json {
-            return print_line(text);
+    /// [`Error::Closed`], [`Error::Output`].
+    pub fn table(&self, title: &str, rows: &[Row]) -> Result<(), Error> {
+        if self.is_json {
+            self.json(rows)
+        } else {
+            print_line(&format!("\n{title}\n{}", format_rows(rows)))
         }
-        let line =
-            serde_json::to_string(row).map_err(|error| Error::Output { why: error.to_string() })?;
-        print_line(&line)
     }
 
-    /// Prints one case: our result, if any, compared with each competitor's.
+    /// Prints each row as a line of JSON.
     ///
     /// # Errors
     ///
-    /// [`Error::Output`].
-    pub fn case(&self, case: &str, ours: Option<&Rate>, peers: &[&Rate]) -> Result<(), Error> {
-        let row = |peer: Option<&Rate>| {
-            let row = Comparison::new(self.bench, case, self.unit, ours, peer);
-            Comparison { bar: self.bar, ..row }
-        };
-        let mut rows: Vec<Comparison> = peers.iter().map(|peer| row(Some(peer))).collect();
-        if rows.is_empty() {
-            rows.push(row(None));
-        }
-
-        if self.json {
-            for row in &rows {
-                let line = serde_json::to_string(row)
-                    .map_err(|error| Error::Output { why: error.to_string() })?;
-                print_line(&line)?;
-            }
-            return Ok(());
-        }
-
-        print_line(&format!(
-            "\n{case}\n  {:<40} {:>10} {:>18}  {:>9} {:>7} {:>7} {:>7}   {}",
-            "", self.unit, "(min..max)", "ns", "allocs", "bytes", "msgs", "ours/peer (min..max)"
-        ))?;
-        if let Some(ours) = ours {
-            print_line(&self.line(ours, None))?;
-        }
-        for (peer, row) in peers.iter().zip(&rows) {
-            print_line(&self.line(peer, Some(row)))?;
-        }
-        Ok(())
-    }
-
-    /// Prints the legend of the table.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Output`].
-    pub fn legend(&self) -> Result<(), Error> {
-        self.prose(&format!(
-            "Columns: {} (median of the samples, min..max); {CLOCK} nanoseconds, allocations, bytes \
-             allocated and messages per {}; ours/peer is the median of the ratios of the rounds: \
-             above 1 we are faster. Allocations are counted only by `cargo xtask bench --allocations`.",
-            self.unit, self.operation
-        ))
-    }
-
-    fn line(&self, rate: &Rate, row: Option<&Comparison>) -> String {
-        let (Some(spread), Some(cost)) = (rate.spread(), rate.cost()) else {
-            return format!("  {:<40} no samples", rate.name);
-        };
-
-        let Spread { median, min, max } = spread;
-        let range = format!("({}..{})", amount(min), amount(max));
-        let mut line = format!(
-            "  {:<40} {:>10} {range:>18}  {:>9.1} {:>7} {:>7} {:>7.3}",
-            rate.name,
-            amount(median),
-            cost.cpu_ns,
-            format_counted(cost.allocations, 2),
-            format_counted(cost.bytes, 1),
-            cost.messages
-        );
-
-        if let Some((ratio, [low, high])) = row.and_then(|row| row.ratio.zip(row.ratio_range)) {
-            line += &format!("   {ratio:.2} ({low:.2}..{high:.2})");
-            if let Some(bar) = self.bar {
-                let verdict = if ratio >= bar { "met" } else { "NOT met" };
-                line += &format!("  target {bar:.0}x {verdict}");
-            }
-        }
-        line
-    }
-}
-
-/// Formats a value with about three digits and an SI prefix.
-fn amount(value: f64) -> String {
-    if value >= 1e6 {
-        format!("{:.2} M", value / 1e6)
-    } else if value >= 1e3 {
-        format!("{:.0} k", value / 1e3)
-    } else {
-        format!("{value:.0}")
+    /// [`Error::Closed`], [`Error::Output`].
+    pub fn json(&self, rows: &[Row]) -> Result<(), Error> {
+        rows.iter().try_for_each(|row| print_json(&Object { report: self, row }))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::amount;
+    use serde_json::json;
+
+    use super::*;
+    use crate::{Round, Timed};
 
     #[test]
-    fn amounts_use_si_prefixes() {
-        let shown: Vec<_> = [12.0, 734_830.0, 7_487_958.0].map(amount).into();
-        assert_eq!(shown, ["12", "735 k", "7.49 M"]);
+    fn json_has_the_documented_fields() {
+        let round = |ns, mib| Round {
+            result: Some("holds".to_owned()),
+            ..Round::new(ns).with_figure("peak_mib", mib)
+        };
+        let rounds = vec![round(4.0, 10.0), round(8.0, 20.0)];
+        let timed = [Timed::new("ours", &[2.0, 2.0]), Timed { rounds, ..Timed::new("peer", &[]) }];
+        let rows = Row::compare("register", None, &timed);
+        let report = Report::new("consistency", Options::default());
+
+        let expected = json!({
+            "bench": "consistency",
+            "kernel": null,
+            "case": "register",
+            "size": null,
+            "contender": "peer",
+            "rounds": 2,
+            "ns": {"median": 6.0, "min": 4.0, "max": 8.0},
+            "ratio": {"median": 3.0, "min": 2.0, "max": 4.0},
+            "figures": {"peak_mib": 15.0},
+            "result": "holds",
+            "failure": null,
+        });
+        assert_eq!(json!(Object { report: &report, row: &rows[1] }), expected);
+        assert_eq!(rows[0].ratio, None);
     }
 }

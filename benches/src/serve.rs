@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 pub use servers::{Kind, Servers};
 
-use crate::Error;
+use crate::{Error, Round};
 use client::Client;
 
 /// The size of a value.
@@ -33,22 +33,8 @@ pub enum Work {
     Get,
 }
 
-/// The client-side and server-side results of a workload.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Outcome {
-    /// Operations per second.
-    pub rate: f64,
-    /// The median latency.
-    pub median: Duration,
-    /// The 99th percentile latency.
-    pub p99: Duration,
-    /// The CPU time of all servers per operation.
-    pub cpu: Duration,
-    /// The bytes that the leader wrote to its log per operation, if it reports them.
-    pub log_bytes: Option<f64>,
-}
-
-/// Runs `clients` closed-loop clients for `duration`.
+/// Runs `clients` closed-loop clients for `duration`. The time of the round is the CPU time of all
+/// servers per operation.
 ///
 /// # Errors
 ///
@@ -58,7 +44,7 @@ pub fn measure(
     work: Work,
     clients: usize,
     duration: Duration,
-) -> Result<Outcome, Error> {
+) -> Result<Round, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -82,15 +68,15 @@ pub fn measure(
         let log = log.zip(servers.log_bytes(leader).await);
 
         latencies.sort_unstable();
-        let count = latencies.len().max(1);
-        let percentile = |percent: usize| latencies.get(latencies.len() * percent / 100).copied();
-        Ok(Outcome {
-            rate: latencies.len() as f64 / elapsed.as_secs_f64(),
-            median: percentile(50).unwrap_or_default(),
-            p99: percentile(99).unwrap_or_default(),
-            cpu: cpu.div_f64(count as f64),
-            log_bytes: log.map(|(before, after)| (after - before) / count as f64),
-        })
+        let count = latencies.len().max(1) as f64;
+        let percentile_ms = |percent: usize| {
+            latencies.get(latencies.len() * percent / 100).map(|it| it.as_secs_f64() * 1e3)
+        };
+        Ok(Round::new(cpu.as_secs_f64() * 1e9 / count)
+            .with_figure("throughput", latencies.len() as f64 / elapsed.as_secs_f64())
+            .with_figure("median_ms", percentile_ms(50))
+            .with_figure("p99_ms", percentile_ms(99))
+            .with_figure("log_bytes", log.map(|(before, after)| (after - before) / count)))
     })
 }
 

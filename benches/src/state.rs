@@ -17,7 +17,7 @@ pub use queue::snapshots;
 pub use server::{Limited, memory, restart};
 pub use store::on_disk;
 
-use crate::Error;
+use crate::{Error, Row};
 
 /// The directory and ports for the nodes of a measurement.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -28,40 +28,13 @@ pub struct Place {
     pub first_port: u16,
 }
 
-/// One measured value.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Figure {
-    /// The name of the measurement.
-    pub case: String,
-    /// The value, in `unit`.
-    pub value: f64,
-    /// `MB`, `s`, or `x` for a ratio.
-    pub unit: &'static str,
-    /// The project's target, if it has one.
-    pub at_most: Option<f64>,
+/// The row of one value, whose unit is `mb`, `seconds`, or `factor` for a ratio.
+fn figure(contender: &str, case: &str, value: f64, unit: &str) -> Row {
+    Row::new(case, None, contender).with_figure(unit, value)
 }
 
-impl Figure {
-    fn new(case: impl Into<String>, value: f64, unit: &'static str) -> Self {
-        Self { case: case.into(), value, unit, at_most: None }
-    }
-
-    fn megabytes(case: impl Into<String>, bytes: u64) -> Self {
-        Self::new(case, bytes as f64 / 1e6, "MB")
-    }
-
-    fn at_most(self, target: f64) -> Self {
-        Self { at_most: Some(target), ..self }
-    }
-}
-
-impl std::fmt::Display for Figure {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { case, value, unit, at_most } = self;
-        write!(f, "  {case:<66} {value:>8.2} {unit}")?;
-        let Some(target) = at_most else { return Ok(()) };
-        write!(f, ", at most {target}: {}", if value <= target { "met" } else { "NOT met" })
-    }
+fn megabytes(contender: &str, case: &str, bytes: u64) -> Row {
+    figure(contender, case, bytes as f64 / 1e6, "mb")
 }
 
 fn failed(contender: &'static str) -> impl Fn(io::Error) -> Error {

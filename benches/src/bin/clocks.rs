@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use benches::clocks::{
-    Bar, Chain, Changing, Curve, Effort, On, Page, Plot, Size, array, bytes, causal, compare,
-    cycles_per_ns, hlc, interval, merge, merge_targets, sparse, time, time_anew, tree,
+    Chain, Changing, Curve, Plot, array, bytes, causal, compare, cycles_per_ns, hlc, interval,
+    merge, sparse, tree,
 };
-use benches::{Error, Options, ended, name_clock};
+use benches::{
+    Effort, Error, Options, Report, Row, Timed, ended, format_rows, name_clock, time, time_anew,
+};
 use clap::Parser;
 use clocks::kernel::Kernel;
 
@@ -22,9 +24,6 @@ struct Command {
     /// Write a plot of merge time by clock size to this file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Also compare the results with the project's own targets
-    #[arg(long)]
-    targets: bool,
 }
 
 const METHOD: &str = "\
@@ -52,25 +51,26 @@ Caveats
   uhlc takes a lock and our Hlc does not, so other rows show Hlc in a Mutex and AtomicHlc, all
   on one thread. With a zero physical clock, only the logical counter advances.
   treeclocks is measured on histories for which its results are correct (see the README).
-  `cargo xtask bench clocks --allocations` counts allocations, and checks their targets.
+  `cargo xtask bench clocks --allocations` counts allocations.
   Results apply to this machine only.";
 
 fn main() -> ExitCode {
-    let Command { options, svg, targets } = Command::parse();
-    ended(run(options, svg.as_deref(), targets))
+    let Command { options, svg } = Command::parse();
+    ended(run(options, svg.as_deref()))
 }
 
-fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error> {
-    let kernel = Kernel::selected().to_string();
+fn run(options: Options, svg: Option<&Path>) -> Result<(), Error> {
+    let kernel = Kernel::selected();
     let speed = cycles_per_ns();
-    let mut page = Page::new(options.json, Some(kernel.clone()), speed).with_targets(targets);
+    let report = Report::new("clocks", options).with_kernel(kernel);
+    let mut page = Page { report: &report, cycles_per_ns: speed, losses: Vec::new() };
     let effort = Effort::of(options);
     let plot = svg.map(Plot::open).transpose()?;
 
-    page.prose(&name_clock(METHOD))?;
-    page.prose(&conditions(&kernel, speed))?;
+    report.prose(&name_clock(METHOD))?;
+    report.prose(&conditions(kernel, speed))?;
     if cfg!(not(all(feature = "peers", minerva))) {
-        page.prose(
+        report.prose(
             "\nPEERS ARE MISSING IN THIS BUILD (minerva, treeclocks, uhlc): `cargo xtask bench clocks` \
              builds them all.",
         )?;
@@ -92,12 +92,55 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
     intervals(&mut page, effort, options.quick)?;
     traces(&mut page, effort, options.quick)?;
 
-    page.losses()?;
-    page.bars()
+    report.prose(
+        "\nRows in which another contender is faster (including lower bounds and our variants)",
+    )?;
+    report.prose(&format_rows(&page.losses))
+}
+
+/// Prints cases as they are measured, and keeps the rows for the final list of losses.
+struct Page<'a> {
+    report: &'a Report,
+    cycles_per_ns: Option<f64>,
+    losses: Vec<Row>,
+}
+
+/// The input size of a case, with its unit.
+#[derive(Clone, Copy)]
+enum Size {
+    /// The number of entries, all of which an operation visits.
+    Entries(usize),
+    /// The number of actors. Time per actor is not meaningful.
+    Actors(usize),
+}
+
+impl Page<'_> {
+    fn case(&mut self, case: &str, size: Size, timed: &[Timed]) -> Result<(), Error> {
+        let (Size::Entries(n) | Size::Actors(n)) = size;
+        let rows = Row::compare(case, Some(n), timed);
+        let is_loss = |row: &&Row| row.ratio.is_some_and(|ratio| ratio.median < 1.0);
+        self.losses.extend(rows.iter().filter(is_loss).cloned());
+
+        let with_cycles = |row: Row| {
+            let cycles = row.ns.and_then(|ns| size.cycles_per_entry(self.cycles_per_ns, ns.median));
+            row.with_figure("cycles_per_entry", cycles)
+        };
+        let rows: Vec<Row> = rows.into_iter().map(with_cycles).collect();
+        self.report.table(&format!("{case}, n = {n}"), &rows)
+    }
+}
+
+impl Size {
+    fn cycles_per_entry(self, cycles_per_ns: Option<f64>, ns: f64) -> Option<f64> {
+        match self {
+            Self::Entries(n) => cycles_per_ns.map(|cycles| cycles * ns / n.max(1) as f64),
+            Self::Actors(_) => None,
+        }
+    }
 }
 
 /// The conditions of the measurement: merge kernel, CPU frequency and compiler target.
-fn conditions(kernel: &str, speed: Option<f64>) -> String {
+fn conditions(kernel: Kernel, speed: Option<f64>) -> String {
     let speed = speed.map_or_else(
         || "unknown, so no cycles are printed".to_owned(),
         |cycles| format!("{cycles:.2} cycles per nanosecond"),
@@ -110,21 +153,19 @@ fn conditions(kernel: &str, speed: Option<f64>) -> String {
     format!("This run\n  Dense clock kernel: {kernel}. Core: {speed}. Built for {built_for}.")
 }
 
-fn dense(page: &mut Page, effort: Effort) -> Result<Curve, Error> {
+fn dense(page: &mut Page<'_>, effort: Effort) -> Result<Curve, Error> {
     let mut curve = Vec::new();
     for n in merge::SIZES {
         let case = "dense merge, half changing";
         let chain = Chain::new(n, Changing::Half, 1);
         let timed = time_anew(case, || merge::contenders(&chain), effort)?;
-        let targets = merge_targets(n, Kernel::selected(), &timed).into_iter();
-        let bars: Vec<_> = targets.map(|(peer, bar)| (On::Peer(peer), bar)).collect();
-        page.case(case, Size::Entries(n), &timed, &bars)?;
+        page.case(case, Size::Entries(n), &timed)?;
         curve.push((n, timed));
     }
     Ok(Curve(curve))
 }
 
-fn fixed(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn fixed(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     let chain = |n| Chain::new(n, Changing::Half, 1);
     for (n, mut contenders) in [
         (3, array::contenders::<3>(&chain(3))),
@@ -133,14 +174,12 @@ fn fixed(page: &mut Page, effort: Effort) -> Result<(), Error> {
     ] {
         let case = "ArrayClock merge";
         let timed = time(case, &mut contenders, effort)?;
-        let bars =
-            [(On::Peer(merge::MEMCPY), Bar::WithinTimes(1.0)), (On::Us, Bar::Allocations(0.0))];
-        page.case(case, Size::Entries(n), &timed, &bars)?;
+        page.case(case, Size::Entries(n), &timed)?;
     }
     Ok(())
 }
 
-fn dense_extremes(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn dense_extremes(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     let cases = [
         ("dense merge, none changing", Changing::None),
         ("dense merge, all changing", Changing::All),
@@ -149,91 +188,82 @@ fn dense_extremes(page: &mut Page, effort: Effort) -> Result<(), Error> {
         for n in [64, 1024] {
             let chain = Chain::new(n, changing, 1);
             let timed = time_anew(case, || merge::contenders(&chain), effort)?;
-            page.case(case, Size::Entries(n), &timed, &[])?;
+            page.case(case, Size::Entries(n), &timed)?;
         }
     }
     Ok(())
 }
 
-fn sparse_merges(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn sparse_merges(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     for (case, common) in [
         ("sparse 16 + 16, none common, fresh", 0),
         ("sparse 16 + 16, half common, fresh", 8),
         ("sparse 16 + 16, all common, fresh", 16),
     ] {
         let timed = time(case, &mut sparse::fresh(&sparse::meetings(16, common)), effort)?;
-        let bars: &[(On<'_>, Bar)] = match common {
-            8 => &[(On::FastestOf(sparse::MAPS), Bar::Times(1.3))],
-            _ => &[],
-        };
-        page.case(case, Size::Entries(16), &timed, bars)?;
+        page.case(case, Size::Entries(16), &timed)?;
     }
 
     let case = "sparse in place, same actors";
     let chain = Chain::new(16, Changing::Half, 1);
     let timed = time(case, &mut sparse::in_place(&chain), effort)?;
-    let bars = [(On::Peer(merge::HASH_MAP), Bar::Times(6.0)), (On::Us, Bar::Allocations(0.0))];
-    page.case(case, Size::Entries(16), &timed, &bars)
+    page.case(case, Size::Entries(16), &timed)
 }
 
-fn comparisons(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> {
+fn comparisons(page: &mut Page<'_>, effort: Effort, quick: bool) -> Result<(), Error> {
     let sizes: &[usize] = if quick { &[64] } else { &merge::SIZES };
-    let peers = (On::FastestOf(compare::PEERS), Bar::Times(5.0));
-    let memcpy = (On::Peer(merge::MEMCPY), Bar::WithinTimes(1.5));
-    for (case, pair, bars) in [
-        ("compare, full scan", compare::Pair::Full, vec![memcpy, peers]),
-        ("compare, concurrent", compare::Pair::Concurrent, vec![peers]),
+    for (case, pair) in [
+        ("compare, full scan", compare::Pair::Full),
+        ("compare, concurrent", compare::Pair::Concurrent),
     ] {
         for &n in sizes {
             let timed = time_anew(case, || compare::contenders(n, pair), effort)?;
-            page.case(case, Size::Entries(n), &timed, if n == 64 { &bars } else { &[] })?;
+            page.case(case, Size::Entries(n), &timed)?;
         }
     }
     Ok(())
 }
 
-fn messages(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn messages(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     let mut rows = Vec::new();
     for n in merge::SIZES {
         rows.extend(bytes::rows(n)?);
     }
-    page.bytes("bytes of a message, counters below 2^20", rows)?;
+    page.report.table("bytes of a message, counters below 2^20", &rows)?;
     let case = "write and read back";
     let timed = time(case, &mut bytes::contenders(64)?, effort)?;
-    page.case(case, Size::Entries(64), &timed, &[])
+    page.case(case, Size::Entries(64), &timed)
 }
 
-fn hybrid(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn hybrid(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     for (case, mut contenders) in
         [("HLC tick, zero clock", hlc::tick()), ("HLC receive, zero clock", hlc::receive())]
     {
         let timed = time(case, &mut contenders, effort)?;
-        let bars = [(On::Peer(hlc::UHLC), Bar::Times(2.0))];
-        page.case(case, Size::Actors(1), &timed, &bars)?;
+        page.case(case, Size::Actors(1), &timed)?;
     }
 
     let case = "HLC tick, system clock";
     let timed = time(case, &mut hlc::tick_by_system_clock(), effort)?;
-    page.case(case, Size::Actors(1), &timed, &[])
+    page.case(case, Size::Actors(1), &timed)
 }
 
-fn deliveries(page: &mut Page, effort: Effort) -> Result<(), Error> {
+fn deliveries(page: &mut Page<'_>, effort: Effort) -> Result<(), Error> {
     for (case, late) in [
         ("causal delivery, 16 actors, all in order", u64::MAX),
         ("causal delivery, 16 actors, 10 % late", 10),
     ] {
         let traffic = causal::Traffic::new(16, 4096, late);
         let timed = time(case, &mut causal::contenders(&traffic), effort)?;
-        let bars = [(On::Peer(causal::RESCAN), Bar::Times(1.5))];
-        page.case(case, Size::Actors(16), &timed, if late == 10 { &bars } else { &[] })?;
+        page.case(case, Size::Actors(16), &timed)?;
     }
     Ok(())
 }
 
-fn intervals(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> {
-    page.prose("")?;
+fn intervals(page: &mut Page<'_>, effort: Effort, quick: bool) -> Result<(), Error> {
+    page.report.prose("")?;
     for (name, wrong, total) in interval::wrong_answers() {
-        page.prose(&format!(
+        page.report.prose(&format!(
             "{name}: {wrong} of {total} comparisons are wrong (8 actors, random \
              histories)."
         ))?;
@@ -247,19 +277,31 @@ fn intervals(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> 
     ] {
         for &actors in sizes {
             let timed = time(case, &mut interval::contenders(actors, operation), effort)?;
-            page.case(case, Size::Actors(actors), &timed, &[])?;
+            page.case(case, Size::Actors(actors), &timed)?;
         }
     }
     Ok(())
 }
 
-fn traces(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> {
+fn traces(page: &mut Page<'_>, effort: Effort, quick: bool) -> Result<(), Error> {
     let sizes: &[usize] = if quick { &[1024] } else { &[64, 256, 1024] };
     for (trace, case) in tree::Trace::ALL {
         for &actors in sizes {
             let timed = time(case, &mut tree::contenders(actors, trace), effort)?;
-            page.case(case, Size::Actors(actors), &timed, &[])?;
+            page.case(case, Size::Actors(actors), &timed)?;
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Size;
+
+    #[test]
+    fn cycles_per_entry_needs_entries_and_frequency() {
+        assert_eq!(Size::Entries(64).cycles_per_entry(Some(4.0), 32.0), Some(2.0));
+        assert_eq!(Size::Entries(64).cycles_per_entry(None, 32.0), None);
+        assert_eq!(Size::Actors(16).cycles_per_entry(Some(4.0), 32.0), None);
+    }
 }

@@ -1,11 +1,11 @@
 //! The `consistency` benchmark binary: CPU time and peak memory of history checkers.
 
-use std::path::{Path, PathBuf};
+use std::ffi::OsStr;
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use benches::consistency::{Case, Outcome, Printer, ask, cases, prepare, run};
-use benches::{Error, Options, ended, name_clock};
+use benches::consistency::{cases, prepare, run};
+use benches::{Error, Isolation, Options, Report, Row, ended, name_clock, print_json};
 use clap::Parser;
 
 /// Benchmarks the history checkers against other libraries: time and peak memory
@@ -18,22 +18,13 @@ use clap::Parser;
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// Run only this case
-    #[arg(long, value_name = "NAME")]
-    only: Option<String>,
+    #[command(flatten)]
+    isolation: Isolation,
     /// A directory with Porcupine's test histories etcd_002.log, etcd_007.log, c10-ok.txt and
     /// c10-bad.txt; without it, those cases are skipped
     #[arg(long, value_name = "DIR")]
     histories: Option<PathBuf>,
-    /// Timeout of each measurement, in seconds of wall-clock time
-    #[arg(long = "patience", value_name = "SECONDS", default_value_t = 60)]
-    timeout_s: u64,
-    /// Internal: the case that this child process measures
-    #[arg(long = "one", hide = true, requires = "child_contender")]
-    child_case: Option<String>,
-    /// Internal: the library that this child process measures
-    #[arg(long = "by", hide = true)]
-    child_contender: Option<String>,
+    /// Internal: the input of this child process
     #[arg(long, hide = true)]
     input: Option<PathBuf>,
 }
@@ -41,10 +32,10 @@ struct Command {
 const METHOD: &str = "\
 Method
   Each measurement runs in a new process, with contenders interleaved (A B A B). {clock} is the
-  median {time} of the check alone. MiB is the peak resident memory, including the
-  input. `x our {clock}` is the median of the per-round ratios. A contender that times out is killed
-  and reported, and meets no target. Inputs are generated from a fixed seed, or are recorded
-  histories.
+  median {time} of the check alone. peak_mib is the peak resident memory, including
+  the input, and the rate is items per {clock} second. peer/ours is the median of the per-round
+  ratios. A contender that times out is killed, reported and not run again. Inputs are generated
+  from a fixed seed, or are recorded histories.
 Caveats
   porcupine-rs and todc-utils get integer values and states, which are cheaper than our shared
   strings. Their histories are converted before timing starts. todc-utils has no compare-and-set
@@ -52,46 +43,28 @@ Caveats
 
 fn main() -> ExitCode {
     let command = Command::parse();
-    if let (Some(case), Some(contender)) = (&command.child_case, &command.child_contender) {
-        return ended(run_child(case, contender, &command));
-    }
-    ended(compare(&command))
+    ended(match command.isolation.assignment() {
+        Some((case, contender)) => {
+            run(case, contender, command.input.as_deref()).and_then(|round| print_json(&round))
+        }
+        None => compare(&command),
+    })
 }
 
-/// Runs in the child process, and prints one line of JSON.
-fn run_child(case: &str, contender: &str, command: &Command) -> Result<(), Error> {
-    let result = run(case, contender, command.input.as_deref())?;
-    let line =
-        serde_json::to_string(&result).map_err(|error| Error::Output { why: error.to_string() })?;
-    println!("{line}");
-    Ok(())
-}
+fn compare(Command { options, isolation, histories, .. }: &Command) -> Result<(), Error> {
+    let cases = cases();
+    isolation.check_selection(&Vec::from_iter(cases.iter().map(|case| case.name)))?;
 
-fn compare(command: &Command) -> Result<(), Error> {
-    let options = command.options;
-    let mut printer = Printer::new(options.json);
-    printer.prose(&name_clock(METHOD))?;
+    let report = Report::new("consistency", *options);
+    report.prose(&name_clock(METHOD))?;
     if cfg!(not(feature = "peers")) {
-        printer
+        report
             .prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;
     }
 
-    let names: Vec<&str> = cases().iter().map(|case| case.name).collect();
-    if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
-        return Err(Error::Refused {
-            contender: "the benchmark",
-            why: format!("unknown case {only:?}: the cases are {}", names.join(", ")),
-        });
-    }
-
-    let timeout = Duration::from_secs(command.timeout_s);
-    for case in cases() {
-        let is_named = command.only.as_deref() == Some(case.name);
-        if command.only.is_some() && !is_named || options.quick && !case.is_quick && !is_named {
-            continue;
-        }
-        if case.is_real && command.histories.is_none() {
-            printer.prose(&format!(
+    for case in cases.iter().filter(|case| isolation.selects(case.name, case.is_quick, *options)) {
+        if case.is_real && histories.is_none() {
+            report.prose(&format!(
                 "\n{}: SKIPPED, the recorded histories are missing (--histories DIR)",
                 case.name
             ))?;
@@ -99,35 +72,15 @@ fn compare(command: &Command) -> Result<(), Error> {
         }
 
         let prepared = case.is_prepared.then(|| prepare(case.name)).transpose()?;
-        let input = match &prepared {
-            Some(file) => Some(file.as_path()),
-            None => command.histories.as_deref().filter(|_| case.is_real),
-        };
-        let results = measure_rounds(&case, input, options.samples(), timeout);
-        if let Some(file) = &prepared {
-            // A leftover temporary file is harmless.
-            drop(std::fs::remove_file(file));
-        }
-        printer.work(&case, &results?)?;
-    }
-    printer.end()
-}
+        let input = prepared.as_deref().or(histories.as_deref().filter(|_| case.is_real));
+        let arguments = input.map_or(vec![], |path| vec![OsStr::new("--input"), path.as_os_str()]);
+        let timed = isolation.time(case.name, &case.contenders(), &arguments, *options)?;
 
-/// A contender's name, and its results in all rounds.
-type Results = (&'static str, Vec<Outcome>);
-
-fn measure_rounds(
-    case: &Case,
-    input: Option<&Path>,
-    rounds: usize,
-    timeout: Duration,
-) -> Result<Vec<Results>, Error> {
-    let contenders = case.contenders();
-    let mut results: Vec<Results> = contenders.iter().map(|name| (*name, Vec::new())).collect();
-    for _ in 0..rounds {
-        for (contender, results) in &mut results {
-            results.push(ask(case.name, contender, input, timeout)?);
+        let title = format!("{}: {} (items: {}s)", case.name, case.about, case.item);
+        report.table(&title, &Row::compare(case.name, None, &timed))?;
+        if !case.quoted.is_empty() {
+            report.prose(case.quoted)?;
         }
     }
-    Ok(results)
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use benches::raft::{IdleGroups, Load, Survival, contenders, survivals};
-use benches::{Error, Options, Report, ended, interleave, name_clock};
+use benches::{Error, Options, Report, Round, Row, ended, interleave, name_clock};
 use clap::Parser;
 
 /// Benchmarks Raft against other libraries: commit rate, allocations, messages
@@ -36,6 +36,8 @@ Method
   Every proposal is a fresh copy of the payload, and applying it reads its first byte. A warm-up
   of a tenth of the work comes first. At the end, every node must have applied every command.
   Contenders are interleaved (A B C A B C). {clock} is {time} of the process.
+  Figures are per commit, and the rate is commits per {clock} second. peer/ours is the median of the
+  per-round ratios: above 1, we are faster. `--allocations` of `cargo xtask bench` adds allocations.
 Caveats
   By default raft-rs sends one entry per message. Here it has batch_append, 1 MiB messages, 256
   in flight, and one MsgPropose per batch. With skip_bcast_commit, its followers learn the
@@ -62,30 +64,29 @@ Method
   histories are skipped.";
 
 fn run_graphs(options: Options) -> Result<(), Error> {
-    let report = Report::new("raft", "graph", "graphs", options.json);
+    let report = Report::new("raft", options);
     report.prose(GRAPHS)?;
-    report.prose("\nlibrary          nodes      survived  median  longest")?;
-    for nodes in if options.quick { 3..=4 } else { 3..=5 } {
-        for survival in survivals(nodes)? {
-            let Survival { name, nodes, graphs, survived, median, longest } = survival;
-            let share = format!("{survived} of {graphs}");
-            let text =
-                format!("{name:<15}  {nodes:>5}  {share:>12}  {median:>6.1}  {longest:>7.1}");
-            report.row(&text, &survival)?;
-        }
+    for size in if options.quick { 3..=4 } else { 3..=5 } {
+        let row = |Survival { name, nodes, graphs, survived, median, longest }| {
+            Row::new("partial partitions", Some(nodes as usize), name)
+                .with_figure("graphs", graphs as f64)
+                .with_figure("graphs_survived", survived as f64)
+                .with_figure("recovery_median", median)
+                .with_figure("recovery_max", longest)
+        };
+        let rows: Vec<Row> = survivals(size)?.into_iter().map(row).collect();
+        report.table(&format!("{size} nodes"), &rows)?;
     }
     Ok(())
 }
 
 fn run(options: Options, no_compaction: bool) -> Result<(), Error> {
-    let unit = if cfg!(unix) { "commits/CPU-s" } else { "commits/s" };
-    let report = Report::new("raft", "commit", unit, options.json);
+    let report = Report::new("raft", options);
     let contenders = contenders();
     report.prose(&name_clock(METHOD))?;
     for contender in &contenders {
         report.prose(&format!("  {}: {}.", contender.name, contender.features))?;
     }
-    report.legend()?;
     if contenders.iter().all(|contender| contender.ours) {
         report.prose(
             "\nNO PEERS IN THIS BUILD: there is nothing to compare with. `cargo xtask bench raft` builds the \
@@ -97,16 +98,13 @@ fn run(options: Options, no_compaction: bool) -> Result<(), Error> {
         let all = contenders.iter().copied();
         let contenders: Vec<_> = all.filter(|it| it.supports(&load)).collect();
         let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();
-        let rates = interleave(&names, options.samples(), |index| contenders[index].run(&load))?;
+        let run = |index: usize| contenders[index].run(&load).map(Round::from);
+        let timed = interleave(&names, options.samples(), run)?;
 
-        let rates_of = |ours: bool| {
-            let sides = contenders.iter().zip(&rates);
-            sides.filter_map(move |(contender, rate)| (contender.ours == ours).then_some(rate))
-        };
-        let peers: Vec<_> = rates_of(false).collect();
-        report.case(&load.to_string(), rates_of(true).next(), &peers)?;
+        let case = load.to_string();
+        report.table(&case, &Row::compare(&case, None, &timed))?;
     }
-    run_idle(options)
+    run_idle(&report, options)
 }
 
 const IDLE: &str = "
@@ -114,14 +112,16 @@ Idle groups
   Three nodes in memory, with a heartbeat every 30 ms. The rate is the number of groups whose
   three members together occupy one core. Costs are for one second of one group.";
 
-fn run_idle(options: Options) -> Result<(), Error> {
-    let report = Report::new("raft", "group", "groups/core", options.json);
+fn run_idle(report: &Report, options: Options) -> Result<(), Error> {
     report.prose(IDLE)?;
     let counts: &[u64] = if options.quick { &[1_000] } else { &[1_000, 10_000] };
     for &count in counts {
         let mut groups = IdleGroups::start(count)?;
-        let rates = interleave(&["raft-core"], options.samples(), |_| groups.run_second())?;
-        report.case(&format!("n=3 {count} idle groups"), rates.first(), &[])?;
+        let run = |_| groups.run_second().map(Round::from);
+        let timed = interleave(&["raft-core"], options.samples(), run)?;
+
+        let case = format!("n=3 {count} idle groups");
+        report.table(&case, &Row::compare(&case, None, &timed))?;
     }
     Ok(())
 }

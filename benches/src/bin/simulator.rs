@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use benches::simulator::{Child, Load, Side, contenders};
-use benches::{Error, Options, Report, ended, interleave, name_clock};
+use benches::{Error, Options, Report, Round, Row, ended, interleave, name_clock};
 use clap::Parser;
 
 /// Benchmarks the simulator against turmoil and madsim: message rate
@@ -30,6 +30,8 @@ Method
   Our simulator delays every message by a random 1 to 10 ms, records every decision and hashes
   every event. Rows with faults add loss, duplicates, delays, partitions, crashes, pauses and
   clock skew, with clients that retry after 50 ms. The peers always run without faults.
+  Figures are per message, and the rate is messages per {clock} second. peer/ours is the median of the
+  per-round ratios: above 1, we are faster. `--allocations` of `cargo xtask bench` adds allocations.
 Caveats
   turmoil advances in ticks of 1 ms, its default. With one request in flight, a message costs at
   least one tick of every node; with many, they share it. A latency of 1 ms favours turmoil, and
@@ -44,10 +46,8 @@ fn main() -> ExitCode {
 }
 
 fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
-    let unit = if cfg!(unix) { "messages/CPU-s" } else { "messages/s" };
-    let report = Report::new("simulator", "message", unit, options.json).with_bar(10.0);
+    let report = Report::new("simulator", options);
     report.prose(&name_clock(METHOD))?;
-    report.legend()?;
     if madsim.is_none() {
         report.prose(
             "\nNO MADSIM: give its binary with --madsim, or use `cargo xtask bench simulator`.",
@@ -61,14 +61,15 @@ fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
     let contenders = contenders(madsim);
     let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();
     for load in [Load::PING_PONG, Load::FOUR_CLIENTS] {
-        let rates = interleave(&names, options.samples(), |index| contenders[index].run(load))?;
-        let sides = || contenders.iter().zip(&rates);
-        let peers: Vec<_> = sides()
-            .filter_map(|(contender, rate)| (contender.side == Side::Peer).then_some(rate))
-            .collect();
-        for (contender, rate) in sides() {
-            if let Side::Ours { variant } = contender.side {
-                report.case(&format!("{load}, {variant}"), Some(rate), &peers)?;
+        let run = |index: usize| contenders[index].run(load).map(Round::from);
+        let timed = interleave(&names, options.samples(), run)?;
+
+        let sides = || contenders.iter().map(|contender| contender.side).zip(&timed);
+        for (side, ours) in sides() {
+            if let Side::Ours { variant } = side {
+                let peers = sides().filter_map(|(side, peer)| (side == Side::Peer).then_some(peer));
+                let case = format!("{load}, {variant}");
+                report.table(&case, &Row::compare(&case, None, [ours].into_iter().chain(peers)))?;
             }
         }
     }

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use benches::state::{Figure, Limited, Place, memory, on_disk, restart, snapshots};
-use benches::{Error, Options, ended, print_json, print_line};
+use benches::state::{Limited, Place, memory, on_disk, restart, snapshots};
+use benches::{Error, Options, Report, Row, ended};
 use clap::{Parser, ValueEnum};
-use serde_json::json;
+use tempfile::TempDir;
 
 /// Benchmarks memory, startup time and log size of nodes with a large state (Linux)
 ///
@@ -77,37 +77,37 @@ Method
   without the page cache, which is warm at each start. Times are medians. The service on disk has two
   nodes and values of 4,000 bytes; a third node joins under writes of 0.5 MB/s. The server gets keys
   of 16 bytes in random order, from 16 connections with pipelines of 64. Redis loads an RDB file.
-  The service in memory has three nodes and jobs of 1,000 bytes, which are replaced once it is full.
-";
+  The service in memory has three nodes and jobs of 1,000 bytes, which are replaced once it is full.";
 
 fn main() -> ExitCode {
     ended(run(&Command::parse()))
 }
 
 fn run(command: &Command) -> Result<(), Error> {
-    let Options { quick, json, .. } = command.options;
+    let quick = command.options.quick;
     let samples = command.options.samples();
     let wants = |part| command.only.is_empty() || command.only.contains(&part);
-    if !json {
-        print_line(METHOD)?;
-    }
+    command.report().prose(METHOD)?;
 
     if wants(Part::Disk) {
         let store = program(command.store.as_deref(), "--store")?;
         let large = command.disk_mb.unwrap_or(if quick { 100 } else { 2_000 });
-        command.measure(|location| on_disk(store, location, [large / 10, large], samples))?;
+        command.measure("A service on disk", |location| {
+            on_disk(store, location, [large / 10, large], samples)
+        })?;
     }
 
     if wants(Part::Snapshot) {
         let queue = program(command.queue.as_deref(), "--queue")?;
         let size_mb = command.snapshot_mb.unwrap_or(if quick { 70 } else { 230 });
-        command.measure(|location| snapshots(queue, location, size_mb))?;
+        command.measure("A service in memory", |location| snapshots(queue, location, size_mb))?;
     }
 
     if wants(Part::Restart) {
         let concord = program(command.concord.as_deref(), "--concord")?;
         let keys = command.keys.unwrap_or(if quick { 500_000 } else { 10_000_000 });
-        command.measure(|location| restart(concord, location, keys, samples))?;
+        let title = format!("Restart of the server with {keys} keys");
+        command.measure(&title, |location| restart(concord, location, keys, samples))?;
     }
 
     if wants(Part::Memory) {
@@ -120,7 +120,9 @@ fn run(command: &Command) -> Result<(), Error> {
                 value_bytes: bytes.into(),
                 overwrites: command.overwrites.into(),
             };
-            command.measure(|location| memory(concord, location, load))?;
+            command.measure("The server under a memory limit", |location| {
+                memory(concord, location, load)
+            })?;
         }
     }
     Ok(())
@@ -132,29 +134,25 @@ fn program<'a>(path: Option<&'a Path>, option: &str) -> Result<&'a Path, Error> 
 }
 
 impl Command {
+    const fn report(&self) -> Report {
+        Report::new("state", self.options)
+    }
+
     /// Runs a measurement in a temporary directory, and prints its results.
     fn measure(
         &self,
-        measure: impl FnOnce(&Place) -> Result<Vec<Figure>, Error>,
+        title: &str,
+        measure: impl FnOnce(&Place) -> Result<Vec<Row>, Error>,
     ) -> Result<(), Error> {
         let parent = self.data_dir.clone().unwrap_or_else(std::env::temp_dir);
-        let directory = parent.join(format!("concord-bench-{}", std::process::id()));
-        let location = Place { directory, first_port: self.first_port };
-        let output =
-            |error| Error::Output { why: format!("{}: {error}", location.directory.display()) };
+        let output = |error| Error::Output { why: format!("{}: {error}", parent.display()) };
+        std::fs::create_dir_all(&parent).map_err(output)?;
+        let directory = TempDir::with_prefix_in("concord-bench-", &parent).map_err(output)?;
 
-        std::fs::create_dir_all(&location.directory).map_err(output)?;
-        let figures = measure(&location);
-        std::fs::remove_dir_all(&location.directory).map_err(output)?;
-
-        figures?.iter().try_for_each(|figure| {
-            if !self.options.json {
-                return print_line(&figure.to_string());
-            }
-            let Figure { case, value, unit, at_most } = figure;
-            print_json(&json!({
-                "bench": "state", "case": case, "value": value, "unit": unit, "at_most": at_most,
-            }))
-        })
+        let location =
+            Place { directory: directory.path().to_owned(), first_port: self.first_port };
+        let rows = measure(&location);
+        directory.close().map_err(output)?;
+        self.report().table(title, &rows?)
     }
 }

@@ -6,24 +6,24 @@ use strategy::search::{SearchQuestion, search};
 use strategy::{Costs, Limits, Objective, Question, ReadFractions, optimize};
 
 use super::input::{self, Node, Search, System};
-use super::{Done, contender_error, table::OURS};
-use crate::Error;
+use super::{contender_error, table::OURS};
+use crate::{Error, Round, repeat};
 
-pub(super) fn run(work: &str) -> Result<Done, Error> {
+pub(super) fn run(work: &str) -> Result<(f64, Round), Error> {
     if let Some(system) = input::system(work) {
-        return Done::of(|| load(&system));
+        return repeat(|| load(&system));
     }
     if let Some(params) = input::search(work) {
-        return Done::of(|| best_load(&params));
+        return repeat(|| best_load(&params));
     }
     if let Some((fit, quorums)) = input::exact_case(work) {
-        return Done::of(|| exact(fit, quorums));
+        return repeat(|| exact(fit, quorums));
     }
     match work {
-        "sampler-1" => Done::of(|| sampled(&[(1, 1)])),
+        "sampler-1" => repeat(|| sampled(&[(1, 1)])),
         "sampler-6" => {
             let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)];
-            Done::of(|| sampled(&pairs))
+            repeat(|| sampled(&pairs))
         }
         _ => Err(contender_error("the benchmark", format!("unknown case {work:?}"))),
     }

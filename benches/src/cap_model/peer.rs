@@ -8,15 +8,15 @@ use quoracle::{
 };
 
 use super::input::{self, Search, System};
-use super::{Done, contender_error, table::QUORACLE};
-use crate::Error;
+use super::{contender_error, table::QUORACLE};
+use crate::{Error, Round, repeat};
 
-pub(super) fn run(work: &str) -> Result<Done, Error> {
+pub(super) fn run(work: &str) -> Result<(f64, Round), Error> {
     if let Some(system) = input::system(work) {
-        return Done::of(|| load(&system).map_err(|error| contender_error(QUORACLE, error)));
+        return repeat(|| load(&system).map_err(|error| contender_error(QUORACLE, error)));
     }
     if let Some(params) = input::search(work) {
-        return Done::of(|| best_load(&params).map_err(|error| contender_error(QUORACLE, error)));
+        return repeat(|| best_load(&params).map_err(|error| contender_error(QUORACLE, error)));
     }
     Err(contender_error(QUORACLE, format!("unknown case {work:?}")))
 }

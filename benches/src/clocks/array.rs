@@ -5,7 +5,8 @@ use std::hint::black_box;
 use clocks::ArrayClock;
 
 use super::merge::{self, State};
-use super::{Chain, Contender, by_hand};
+use super::{Chain, by_hand};
+use crate::{Contender, Row, Timed};
 
 /// The name of our contender.
 pub const OURS: &str = "clocks ArrayClock";
@@ -15,12 +16,13 @@ pub const PLAIN: &str = "loop over [u64; N]";
 /// Returns the contenders that merge `chain` over `N` replicas, ours first.
 ///
 /// ```
-/// use benches::clocks::{Chain, Changing, Effort, array, time};
+/// use benches::clocks::{Chain, Changing, array};
+/// use benches::{Effort, time};
 /// let chain = Chain::new(3, Changing::Half, 1);
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let timed = time("three replicas", &mut array::contenders::<3>(&chain), effort)?;
 /// # #[cfg(feature = "counted")]
-/// assert_eq!((timed[0].name.as_str(), timed[0].allocations), (array::OURS, 0.0));
+/// assert_eq!((timed[0].name.as_str(), timed[0].figure("allocations")), (array::OURS, Some(0.0)));
 /// # Ok::<(), benches::Error>(())
 /// ```
 #[must_use]
@@ -50,4 +52,16 @@ fn of_width<const N: usize>(chain: &Chain) -> Vec<Contender> {
         |own| own.as_slice().to_vec(),
     );
     [ours].into_iter().chain(by_hand::contenders(PLAIN, chain, of::<N>)).collect()
+}
+
+/// One row for each size and contender. The arrays, in `array_case`, are compared with each other.
+pub(super) fn rows_apart(sizes: &[(usize, Vec<Timed>)], case: &str, array_case: &str) -> Vec<Row> {
+    let is_array = |timed: &&Timed| timed.name == OURS || timed.name.starts_with(PLAIN);
+    let mut rows = Vec::new();
+    for (slots, timed) in sizes {
+        let (arrays, others): (Vec<_>, Vec<_>) = timed.iter().partition(is_array);
+        rows.extend(Row::compare(case, Some(*slots), others));
+        rows.extend(Row::compare(array_case, Some(*slots), arrays));
+    }
+    rows
 }

@@ -3,8 +3,9 @@
 //! There are two obvious loops, and the compiler treats them very differently. So both are measured,
 //! and the tables show the faster one at each size. Neither checks anything, or reports a change.
 
+use super::Chain;
 use super::merge::State;
-use super::{Chain, Contender, Timed};
+use crate::{Contender, Timed};
 
 /// The suffix of a contender's name if it uses [`merge_with_if`].
 const WITH_IF: &str = ", with if";
@@ -59,7 +60,7 @@ mod tests {
 
     #[test]
     fn faster_selects_among_variants_only() {
-        let timed = |name: &str, ns| Timed { name: name.into(), ns: vec![ns], allocations: 0.0 };
+        let timed = |name: &str, ns| Timed::new(name, &[ns]);
         let best = |max_ns, if_ns| {
             let all = [timed("loop", max_ns), timed(&with_if("loop"), if_ns), timed("loop 2", 1.0)];
             faster(&all, "loop").map(Timed::median)

@@ -6,8 +6,8 @@ use clocks::VectorClock;
 use clocks::delta::VectorDelta;
 use clocks::wire::{DeltaReceiver, DeltaSender, Wire};
 
-use super::{Bar, Contender, Random, Row, merge};
-use crate::Error;
+use super::{Random, merge};
+use crate::{Contender, Error, Row};
 
 /// bincode with eight bytes per counter, the default of its version 1.
 pub const BINCODE_FIXED: &str = "bincode 2.0.1, fixed width";
@@ -27,7 +27,7 @@ fn clocks(n: usize, changed: usize) -> Result<[VectorClock; 2], Error> {
     Ok([base, clock])
 }
 
-/// Returns the size rows for clocks with `n` counters. Only `n` = 64 has targets.
+/// Returns the size rows for clocks with `n` counters.
 ///
 /// # Errors
 ///
@@ -35,7 +35,7 @@ fn clocks(n: usize, changed: usize) -> Result<[VectorClock; 2], Error> {
 ///
 /// ```
 /// let rows = benches::clocks::bytes::rows(64)?;
-/// assert_eq!(rows[0].met, Some(true));
+/// assert_eq!(rows[0].figures["bytes"], 192.0);
 /// # Ok::<(), benches::Error>(())
 /// ```
 pub fn rows(n: usize) -> Result<Vec<Row>, Error> {
@@ -44,19 +44,18 @@ pub fn rows(n: usize) -> Result<Vec<Row>, Error> {
     let delta = clock.diff(&base).map_err(clock_error)?.to_bytes();
     check(&base, &clock, &full, &delta)?;
 
-    let with_target = |row: Row, bar| if n == 64 { row.with_bar(bar) } else { row };
-    let (case, delta_case) = ("bytes, full", "bytes, 4 changed, acknowledged base");
-    let standalone_case = "bytes, 4 changed, standalone delta";
     let frame = frame(&base, &clock)?;
     let fixed = bincode_bytes(&clock, bincode::config::legacy())?;
     let short = bincode_bytes(&clock, bincode::config::standard())?;
-    let versus = |name, bytes| Row::bytes(case, n, full.len(), Some((name, bytes)));
+    let row = |case, contender, bytes: &[u8]| {
+        Row::new(case, Some(n), contender).with_figure("bytes", bytes.len() as f64)
+    };
     Ok(vec![
-        with_target(Row::bytes(case, n, full.len(), None), Bar::Bytes(200)),
-        versus(BINCODE_FIXED, fixed.len()),
-        versus(BINCODE_SHORT, short.len()),
-        with_target(Row::bytes(delta_case, n, frame.len(), None), Bar::Bytes(17)),
-        Row::bytes(standalone_case, n, delta.len(), None),
+        row("bytes, full", merge::OURS, &full),
+        row("bytes, full", BINCODE_FIXED, &fixed),
+        row("bytes, full", BINCODE_SHORT, &short),
+        row("bytes, 4 changed, acknowledged base", merge::OURS, &frame),
+        row("bytes, 4 changed, standalone delta", merge::OURS, &delta),
     ])
 }
 

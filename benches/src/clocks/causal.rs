@@ -5,7 +5,8 @@ use std::hint::black_box;
 use clocks::VectorClock;
 use clocks::broadcast::{CausalBuffer, CausalMessage};
 
-use super::{Contender, Random};
+use super::Random;
+use crate::Contender;
 
 /// The name of our contender.
 pub const OURS: &str = "clocks CausalBuffer";
@@ -94,7 +95,8 @@ fn is_next(delivered: &[u64], message: &Message) -> bool {
 /// delivered, and how many of them out of causal order.
 ///
 /// ```
-/// use benches::clocks::{Effort, causal, time};
+/// use benches::clocks::causal;
+/// use benches::{Effort, time};
 /// let traffic = causal::Traffic::new(16, 500, 10);
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// assert_eq!(time("deliver", &mut causal::contenders(&traffic), effort)?[0].name, causal::OURS);

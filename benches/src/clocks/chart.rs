@@ -3,8 +3,8 @@
 use plotters::element::{DashedPathElement, PathElement};
 use plotters::prelude::*;
 
-use super::{Timed, by_hand};
-use crate::Error;
+use super::by_hand;
+use crate::{Error, Timed};
 
 const WIDTH: u32 = 960;
 const HEIGHT: u32 = 520;
@@ -46,8 +46,9 @@ pub struct Picture<'a> {
 /// [`Error::Output`] if the plot cannot be drawn.
 ///
 /// ```
-/// use benches::clocks::{Line, Picture, Timed, chart};
-/// let timed = |ns| vec![Timed { name: "us".to_owned(), ns: vec![ns], allocations: 0.0 }];
+/// use benches::clocks::{Line, Picture, chart};
+/// use benches::Timed;
+/// let timed = |ns| vec![Timed::new("us", &[ns])];
 /// let line = Line { name: "us", label: "us", color: [0, 0, 0], width: 3, dashed: false };
 /// let svg = chart(&[(4, timed(2.0)), (16, timed(4.0))], &[line], Picture { title: "Merges", subtitle: "On Zen 4" })?;
 /// assert!(svg.starts_with("<svg") && svg.contains("us"));
@@ -209,7 +210,7 @@ mod tests {
 
     #[test]
     fn svg_has_escaped_title_and_description() {
-        let timed = Timed { name: "map".to_owned(), ns: vec![70.4], allocations: 0.0 };
+        let timed = Timed::new("map", &[70.4]);
         let line = Line { name: "map", label: "Map<K, V>", color: [0; 3], width: 1, dashed: false };
         let picture = Picture { title: "A & B", subtitle: "Lower is better." };
         let svg = chart(&[(4, vec![timed.clone()]), (8, vec![timed])], &[line], picture).unwrap();

@@ -6,13 +6,12 @@ use std::hint::black_box;
 use clocks::{Causality, VectorClock, VersionVector};
 
 use super::merge::{self, crdts_clock, entries, vclock_clock};
-use super::{Contender, FxClock, MapClock, Random, SipClock, at_line};
+use super::{FxClock, MapClock, Random, SipClock, at_line};
+use crate::Contender;
 
 /// The name of our sparse contender.
 pub const OURS_SPARSE: &str = "clocks VersionVector";
 
-/// The competitors that the target refers to: published crates and the hash map clock.
-pub const PEERS: &[&str] = &[merge::HASH_MAP, CRDTS, merge::VCLOCK, merge::MINERVA];
 const CRDTS: &str = "crdts 7.3.2";
 
 /// The compared pair of clocks.
@@ -48,7 +47,8 @@ fn pairs(n: usize, pair: Pair) -> Vec<[Vec<u64>; 2]> {
 /// Returns the contenders that compare clocks of `n` entries, ours first.
 ///
 /// ```
-/// use benches::clocks::{Effort, compare, merge, time};
+/// use benches::clocks::{compare, merge};
+/// use benches::{Effort, time};
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let mut contenders = compare::contenders(64, compare::Pair::Full);
 /// assert_eq!(time("compare", &mut contenders, effort)?[0].name, merge::OURS);

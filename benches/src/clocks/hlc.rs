@@ -5,7 +5,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clocks::{AtomicHlc, DriftPolicy, Hlc, HlcStamp};
 
-use super::{Contender, Random};
+use super::Random;
+use crate::Contender;
 
 /// Our clock, with the physical time passed in.
 pub const OURS: &str = "clocks Hlc";
@@ -22,7 +23,8 @@ const POLICY: DriftPolicy = DriftPolicy::Reject { ahead_max_ms: 600_000 };
 /// Returns the contenders that issue timestamps with the physical clock fixed at zero, ours first.
 ///
 /// ```
-/// use benches::clocks::{Effort, hlc, time};
+/// use benches::clocks::hlc;
+/// use benches::{Effort, time};
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// assert_eq!(time("tick", &mut hlc::tick(), effort)?[0].name, hlc::OURS);
 /// # Ok::<(), benches::Error>(())

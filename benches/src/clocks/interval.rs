@@ -11,7 +11,8 @@ use std::hint::black_box;
 use clocks::Causality;
 use clocks::itc::{Events, Stamp};
 
-use super::{Contender, Random};
+use super::Random;
+use crate::Contender;
 
 /// The name of our contender.
 pub const OURS: &str = "clocks itc";
@@ -83,7 +84,8 @@ impl Library for Ours {
 /// causal order relative to every actor, because equivalent trees may differ between libraries.
 ///
 /// ```
-/// use benches::clocks::{Effort, interval, time};
+/// use benches::clocks::interval;
+/// use benches::{Effort, time};
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let mut contenders = interval::contenders(8, interval::Operation::Join);
 /// assert_eq!(time("join", &mut contenders, effort)?[0].name, interval::OURS);

@@ -6,7 +6,8 @@ use clocks::VectorClock;
 use clocks::kernel::Kernel;
 use crdts::{CmRDT, CvRDT, VClock as CrdtsClock};
 
-use super::{Chain, Contender, FxClock, Line, SipClock, array, at_line, by_hand};
+use super::{Chain, FxClock, Line, SipClock, array, at_line, by_hand};
+use crate::Contender;
 
 /// The numbers of entries that are measured.
 pub const SIZES: [usize; 9] = [3, 4, 5, 7, 8, 16, 64, 256, 1024];
@@ -59,7 +60,8 @@ const fn line<'a>(
 /// Returns the contenders that merge `chain`, ours first.
 ///
 /// ```
-/// use benches::clocks::{Chain, Changing, Effort, merge, time};
+/// use benches::clocks::{Chain, Changing, merge};
+/// use benches::{Effort, time};
 /// let chain = Chain::new(16, Changing::Half, 1);
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let timed = time("merge", &mut merge::contenders(&chain), effort)?;

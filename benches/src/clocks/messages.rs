@@ -2,7 +2,7 @@
 
 mod codecs;
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use self::codecs::{
     AS_PACKED, Codec, MAP_VARINT, PLAIN_VARINT, SERDE_FIXED, SERDE_POSTCARD, SERDE_VARINT, WIRE,
@@ -10,9 +10,9 @@ use self::codecs::{
 };
 pub(super) use self::codecs::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
 use super::by_hand::merge_with_max;
-use super::row::nanoseconds;
-use super::{Bar, Chain, Effort, Random, Row, Timed, time_anew};
-use crate::{CLOCK, Error};
+use super::{Chain, Random};
+use crate::report::{format_table, line, number};
+use crate::{CLOCK, Effort, Error, Row, Timed, time_anew};
 
 /// The numbers of actors in each clock.
 pub(super) const SIZES: [usize; 6] = [3, 5, 7, 16, 64, 256];
@@ -34,18 +34,15 @@ const SHAPES: [Shape; 5] = [
 /// The shapes in the printed table. The JSON rows have all.
 const PRINTED: [Shape; 2] = [Shape::Slots { bits: 28 }, Shape::Names { bits: 28 }];
 
-/// Each of our contenders with the peer that it is compared with, where a case has both.
-const PAIRS: [(&str, &str); 10] = [
-    (PACKED, PLAIN_FIXED),
-    (PACKED, PLAIN_RAW),
-    (WIRE, PLAIN_POSTCARD),
-    (WIRE_DECODED, PLAIN_POSTCARD),
-    (AS_PACKED, PLAIN_VARINT),
-    (SERDE_FIXED, PLAIN_FIXED),
-    (SERDE_VARINT, PLAIN_VARINT),
-    (SERDE_POSTCARD, PLAIN_POSTCARD),
-    (WIRE, MAP_VARINT),
-    (WIRE_DECODED, MAP_VARINT),
+/// Each of our contenders with the peers that it is compared with, where a case has them.
+const COMPARISONS: [&[&str]; 7] = [
+    &[PACKED, PLAIN_FIXED, PLAIN_RAW],
+    &[WIRE, PLAIN_POSTCARD, MAP_VARINT],
+    &[WIRE_DECODED, PLAIN_POSTCARD, MAP_VARINT],
+    &[AS_PACKED, PLAIN_VARINT],
+    &[SERDE_FIXED, PLAIN_FIXED],
+    &[SERDE_VARINT, PLAIN_VARINT],
+    &[SERDE_POSTCARD, PLAIN_POSTCARD],
 ];
 
 /// The measurements of each shape and size.
@@ -57,8 +54,6 @@ struct Case {
     shape: Shape,
     actors: usize,
     timed: Vec<Timed>,
-    /// The length of a message, for each of `timed`.
-    bytes: Vec<usize>,
 }
 
 /// The actors of a clock, and the range of its random counters.
@@ -105,9 +100,11 @@ impl Messages {
             for actors in SIZES {
                 let chain = shape.chain(actors);
                 let make = || shape.codecs(&chain).into_iter().map(|it| it.contender).collect();
-                let timed = time_anew(&format!("message, {shape}"), make, effort)?;
-                let bytes = shape.codecs(&chain).iter().map(|codec| codec.bytes).collect();
-                cases.push(Case { shape, actors, timed, bytes });
+                let mut timed = time_anew(&format!("message, {shape}"), make, effort)?;
+                for (timed, codec) in timed.iter_mut().zip(shape.codecs(&chain)) {
+                    timed.set_figure("bytes", codec.bytes as f64);
+                }
+                cases.push(Case { shape, actors, timed });
             }
         }
         Ok(Self(cases))
@@ -116,89 +113,39 @@ impl Messages {
     /// Formats an 80-column table with one row per contender and one column per size.
     #[must_use]
     pub fn table(&self) -> String {
-        let mut table =
-            format!("A clock in a message: {CLOCK} ns to encode, decode and merge it, by actors\n");
-        let sizes = SIZES.map(|actors| format!("{actors:>7}")).concat();
-
+        let mut lines = Vec::new();
         for cases in self.0.chunks(SIZES.len()).filter(|cases| PRINTED.contains(&cases[0].shape)) {
-            let _ = write!(
-                table,
-                "\n{:26}{sizes} bytes at {BYTES_SHOWN_AT}",
-                cases[0].shape.to_string()
-            );
+            let mut heading = line(&cases[0].shape.to_string(), SIZES);
+            heading.push(format!("bytes at {BYTES_SHOWN_AT}"));
+            lines.push(heading);
+
+            let shown = cases.iter().find(|case| case.actors == BYTES_SHOWN_AT);
             for (index, timed) in cases[0].timed.iter().enumerate() {
-                let _ = write!(table, "\n  {:24}", timed.name);
-                for case in cases {
-                    let ns = nanoseconds(case.timed[index].median());
-                    let _ = write!(table, "{ns:>7}");
-                }
-                if let Some(case) = cases.iter().find(|case| case.actors == BYTES_SHOWN_AT) {
-                    let _ = write!(table, "{:>12}", case.bytes[index]);
-                }
+                let ns = cases.iter().map(|case| number(case.timed[index].median()));
+                let bytes = shown.and_then(|case| case.timed[index].figure("bytes"));
+                let cells = ns.chain(bytes.map(|bytes| bytes.to_string()));
+                lines.push(line(&format!("  {}", timed.name), cells));
             }
         }
-        table + "\n\nVec<u64> and HashMap are the peers. bincode uses varints unless it says fixed."
+        format!(
+            "A clock in a message: {CLOCK} ns to encode, decode and merge it, by actors\n\n{}\n\n\
+             Vec<u64> and HashMap are the peers. bincode uses varints unless it says fixed.",
+            format_table(1, lines),
+        )
     }
 
-    /// One row for each case and each of our contenders; `with_targets` adds the project's targets.
+    /// For each case, one row for each of our contenders, followed by those of its peers.
     #[must_use]
-    pub fn rows(&self, with_targets: bool) -> Vec<Row> {
+    pub fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
-        for (ours, peer) in PAIRS {
-            rows.extend(self.0.iter().filter_map(|case| {
-                let row = case.row(ours, peer)?;
-                Some(match case.target(ours).filter(|_| with_targets && peer != PLAIN_RAW) {
-                    Some(target) => row.with_bar(target),
-                    None => row,
-                })
-            }));
+        for Case { shape, actors, timed } in &self.0 {
+            let find = |name: &&str| timed.iter().find(|timed| timed.name == *name);
+            for names in COMPARISONS.iter().filter(|names| find(&names[0]).is_some()) {
+                let case = format!("message, {shape}: {}", names[0]);
+                rows.extend(Row::compare(&case, Some(*actors), names.iter().filter_map(find)));
+            }
         }
         rows
-    }
-
-    /// Formats the project's targets, one per line, with the measured value and verdict.
-    #[must_use]
-    pub fn targets(&self) -> String {
-        let mut text = "Targets for messages".to_owned();
-        let mut previous = None;
-        for row in self.rows(true) {
-            let Row { peer: Some(peer), bar: Some(target), figure: Some(figure), .. } = row else {
-                continue;
-            };
-            if previous.as_ref() != Some(&row.case) {
-                let _ = write!(text, "\n{}", row.case);
-            }
-            let verdict = if row.met == Some(true) { "met" } else { "NOT met" };
-            let _ = write!(text, "\n{:>5}  {peer:<28}{target:>18}{figure:>10}  {verdict}", row.n);
-            previous = Some(row.case);
-        }
-        text
-    }
-}
-
-impl Case {
-    fn row(&self, ours: &str, peer: &str) -> Option<Row> {
-        let name = format!("message, {}: {ours}", self.shape);
-        let index = |name| self.timed.iter().position(|timed| timed.name == name);
-        let ours = index(ours)?;
-        let peer = index(peer)?;
-        let row = Row::new(&name, self.actors, &self.timed[ours], Some(&self.timed[peer]));
-        Some(Row { bytes: Some(self.bytes[ours]), peer_bytes: Some(self.bytes[peer]), ..row })
-    }
-
-    /// The target of our contender against its peer in [`PAIRS`].
-    fn target(&self, ours: &str) -> Option<Bar> {
-        match (self.shape, ours, self.actors) {
-            (Shape::Slots { .. }, PACKED, ..16) => Some(Bar::Times(2.0)),
-            (Shape::Slots { .. }, PACKED, 16..64) => Some(Bar::Times(1.5)),
-            (Shape::Slots { .. }, PACKED, 64..) => Some(Bar::Times(2.0)),
-            (Shape::Slots { .. }, WIRE, 16..) => Some(Bar::Times(1.0)),
-            (Shape::Slots { .. }, SERDE_FIXED | SERDE_VARINT | SERDE_POSTCARD, 16..) => {
-                Some(Bar::WithinTimes(1.2))
-            }
-            (Shape::Names { .. }, WIRE, ..=64) => Some(Bar::Times(5.0)),
-            _ => None,
-        }
     }
 }
 
@@ -258,17 +205,15 @@ mod tests {
 
     #[test]
     fn output_pairs_contenders_and_fits_80_columns() {
-        let timed = |name: &str, ns| Timed { name: name.into(), ns: vec![ns], allocations: 0.0 };
-        let timed = vec![timed(PACKED, 100.0), timed(PLAIN_FIXED, 160.0)];
-        let case =
-            |actors| Case { shape: PRINTED[0], actors, timed: timed.clone(), bytes: vec![4, 8] };
+        let timed = |name: &str, ns| Timed::new(name, &[ns]);
+        let mut timed = vec![timed(PACKED, 100.0), timed(PLAIN_FIXED, 160.0)];
+        timed.iter_mut().for_each(|timed| timed.set_figure("bytes", 520.0));
+        let case = |actors| Case { shape: PRINTED[0], actors, timed: timed.clone() };
         let messages = Messages(SIZES.map(case).into());
 
-        let verdicts: Vec<bool> = messages.rows(true).iter().filter_map(|row| row.met).collect();
-        assert_eq!(verdicts, [false, false, false, true, false, false]);
-        assert!(messages.rows(false).iter().all(|row| row.met.is_none()));
-        for text in [messages.table(), messages.targets()] {
-            assert!(text.lines().all(|line| line.len() <= 80), "{text}");
-        }
+        let ratios = messages.rows().into_iter().map(|row| row.ratio.map(|ratio| ratio.median));
+        assert_eq!(Vec::from_iter(ratios), [None, Some(1.6)].repeat(SIZES.len()));
+        let table = messages.table();
+        assert!(table.lines().all(|line| line.len() <= 80) && table.contains("520"), "{table}");
     }
 }

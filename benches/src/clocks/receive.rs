@@ -10,8 +10,8 @@ use clocks::{ArrayClock, VectorClock};
 
 use super::by_hand::{merge_with_if, merge_with_max, with_if};
 use super::merge::{self, State};
-use super::{Chain, Changing, Contender, Effort, Row, Timed, array, at_line, summary, time_anew};
-use crate::Error;
+use super::{Chain, Changing, array, at_line, summary};
+use crate::{Contender, Effort, Error, Row, Timed, time_anew};
 
 const CASE: &str = "dense receive, half changing";
 const ARRAY_CASE: &str = "array receive, half changing";
@@ -37,19 +37,10 @@ impl Receives {
         sizes.collect::<Result<_, _>>().map(Self)
     }
 
-    /// One row for each size and loop.
+    /// One row for each size and contender.
     #[must_use]
     pub fn rows(&self) -> Vec<Row> {
-        let pairs = [(CASE, merge::OURS, merge::PLAIN), (ARRAY_CASE, array::OURS, array::PLAIN)];
-        let mut rows = Vec::new();
-        for (case, ours, plain) in pairs {
-            for (slots, timed) in &self.0 {
-                let Some(ours) = timed.iter().find(|it| it.name == ours) else { continue };
-                let peers = timed.iter().filter(|it| it.name.starts_with(plain));
-                rows.extend(peers.map(|peer| Row::new(case, *slots, ours, Some(peer))));
-            }
-        }
-        rows
+        array::rows_apart(&self.0, CASE, ARRAY_CASE)
     }
 
     /// The measurements of clocks with so many slots.
@@ -135,6 +126,6 @@ mod tests {
     fn contenders_agree_at_every_size() {
         let receives = Receives::measure(Effort { rounds: 1, round_ns: 1 }).unwrap();
         let count = |case| receives.rows().iter().filter(|row| row.case == case).count();
-        assert_eq!((count(CASE), count(ARRAY_CASE)), (2 * summary::SIZES.len(), 2 * 3));
+        assert_eq!((count(CASE), count(ARRAY_CASE)), (3 * summary::SIZES.len(), 3 * 3));
     }
 }

@@ -8,7 +8,8 @@ use crdts::{CmRDT, CvRDT};
 use super::data::Entries;
 pub use super::data::{Meeting, meetings};
 use super::merge::{self, State, crdts_clock, entries, vclock_clock};
-use super::{Chain, Contender, FxClock, SipClock};
+use super::{Chain, FxClock, SipClock};
+use crate::Contender;
 
 /// Our join into a new vector.
 pub const OURS: &str = "clocks VersionVector";
@@ -16,20 +17,12 @@ pub const OURS: &str = "clocks VersionVector";
 pub const OURS_CLONED: &str = "clocks, clone and merge";
 /// Our join into a reused vector.
 pub const OURS_REUSED: &str = "clocks, join_into a reused vector";
-/// The names of all map-based competitors.
-pub const MAPS: &[&str] = &[
-    merge::HASH_MAP,
-    merge::FX_MAP,
-    merge::CRDTS,
-    merge::CRDTS_BY_REFERENCE,
-    merge::VCLOCK,
-    merge::MINERVA,
-];
 
 /// Returns the contenders that join each pair into a new clock, ours first.
 ///
 /// ```
-/// use benches::clocks::{Effort, sparse, time};
+/// use benches::clocks::sparse;
+/// use benches::{Effort, time};
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let timed = time("fresh", &mut sparse::fresh(&sparse::meetings(16, 8)), effort)?;
 /// assert_eq!(timed[0].name, sparse::OURS);
@@ -177,12 +170,13 @@ fn fresh_of<C: Clone + 'static>(
 /// Returns the contenders that merge `chain` in place over the same random actors, ours first.
 ///
 /// ```
-/// use benches::clocks::{Chain, Changing, Effort, sparse, time};
+/// use benches::clocks::{Chain, Changing, sparse};
+/// use benches::{Effort, time};
 /// let chain = Chain::new(16, Changing::Half, 1);
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let timed = time("in place", &mut sparse::in_place(&chain), effort)?;
 /// # #[cfg(feature = "counted")]
-/// assert_eq!((timed[0].name.as_str(), timed[0].allocations), (sparse::OURS, 0.0));
+/// assert_eq!((timed[0].name.as_str(), timed[0].figure("allocations")), (sparse::OURS, Some(0.0)));
 /// # Ok::<(), benches::Error>(())
 /// ```
 #[must_use]

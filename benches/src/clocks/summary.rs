@@ -1,15 +1,13 @@
 //! The last screen of the merge benchmark: merges, receives and messages at a few sizes, with ratios.
 
-use std::fmt::Write as _;
-
 use clocks::kernel::Kernel;
 
 use super::curve::processor;
 use super::merge::{CRDTS_BY_REFERENCE, HASH_MAP, OURS, PLAIN, VCLOCK};
 use super::messages::{PACKED, PLAIN_FIXED, PLAIN_POSTCARD, PLAIN_RAW};
-use super::row::{nanoseconds, times};
-use super::{Curve, Messages, Receives, Timed, array, by_hand};
-use crate::CLOCK;
+use super::{Curve, Messages, Receives, array, by_hand};
+use crate::report::{format_table, line, number, times};
+use crate::{CLOCK, Timed};
 
 /// Messages are not measured at the last size.
 pub(super) const SIZES: [usize; 7] = [3, 5, 7, 16, 64, 256, 1024];
@@ -50,51 +48,53 @@ pub fn summary(curve: &Curve, receives: &Receives, messages: &Messages) -> Strin
         (ARRAY_RECEIVE, receives),
         (MESSAGE, SIZES.map(|slots| messages.of_slots(slots))),
     ];
+    // The padding keeps the columns in place from run to run.
+    let heading = line(&format!("{:30}", "slots"), SIZES.map(|slots| format!("{slots:>5}")));
+    let groups = groups.iter().flat_map(|(group, sizes)| lines(group, sizes));
     format!(
         "Our {CLOCK} time, and below it each peer's time / ours. Under 1x, the peer wins.\n\
-         {}, {} kernel\n{:30}{}{}\n\n\
+         {}, {} kernel\n{}\n\n\
          A loop: the faster of max and if. By dots: each entry is applied, with no clone.",
         processor(),
         Kernel::selected(),
-        "slots",
-        SIZES.map(|slots| format!("{slots:>7}")).concat(),
-        groups.map(|(group, sizes)| lines(group, &sizes)).concat(),
+        format_table(1, [heading].into_iter().chain(groups)),
     )
 }
 
-fn lines(group: Group, sizes: &[&[Timed]]) -> String {
+fn lines(group: Group, sizes: &[&[Timed]]) -> Vec<Vec<String>> {
     let (ours, _) = group[0];
-    let mut text = String::new();
-    for &(name, label) in group {
-        let _ =
-            write!(text, "\n{:30}", if name == ours { label.into() } else { format!("  {label}") });
-        for timed in sizes {
-            let find = |name| by_hand::faster(timed, name);
-            let cell = match (find(ours), find(name)) {
-                (Some(own), _) if name == ours => Some(nanoseconds(own.median())),
-                (Some(own), Some(peer)) => peer.ratio(own).map(|ratio| times(ratio.median)),
-                _ => None,
-            };
-            let _ = write!(text, " {:>6}", cell.as_deref().unwrap_or("-"));
+    let cell = |name, timed| {
+        let own = by_hand::faster(timed, ours)?;
+        if name == ours {
+            return Some(number(own.median()));
         }
-    }
-    text
+        Some(times(by_hand::faster(timed, name)?.ratio(own)?.median))
+    };
+
+    let lines = group.iter().map(|&(name, label)| {
+        let indent = if name == ours { "" } else { "  " };
+        let cells = sizes.iter().map(|timed| cell(name, timed).unwrap_or_else(|| "-".to_owned()));
+        line(&format!("{indent}{label}"), cells)
+    });
+    lines.collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clocks::Effort;
+    use crate::Effort;
 
     #[test]
     fn faster_peer_has_a_ratio_below_one() {
-        let timed = |name: &str, ns| Timed { name: name.into(), ns: vec![ns], allocations: 0.0 };
-        let text = lines(
+        let timed = |name: &str, ns| Timed::new(name, &[ns]);
+        let lines = lines(
             ARRAY,
             &[&[timed(array::PLAIN, 2.0), timed(array::OURS, 4.0)], &[timed(array::PLAIN, 9.0)]],
         );
-        let words = Vec::from_iter(text.split_whitespace()).join(" ");
-        assert_eq!(words, "ArrayClock merge, ns 4.00 - a loop over an array 0.50x -");
+        assert_eq!(
+            lines,
+            [["ArrayClock merge, ns", "4.00", "-"], ["  a loop over an array", "0.50x", "-"]]
+        );
     }
 
     #[test]

@@ -5,7 +5,8 @@ use std::hint::black_box;
 use clocks::VectorClock;
 use clocks::specialized::TreeClock;
 
-use super::{Contender, Random};
+use super::Random;
+use crate::Contender;
 
 /// Our dense clock, merging on every receive.
 pub const OURS: &str = "clocks VectorClock";
@@ -72,7 +73,8 @@ impl Trace {
 /// actor, and at least 4096. Clocks are not reset between batches.
 ///
 /// ```
-/// use benches::clocks::{Effort, time, tree};
+/// use benches::clocks::tree;
+/// use benches::{Effort, time};
 /// let effort = Effort { rounds: 1, round_ns: 1000 };
 /// let mut contenders = tree::contenders(64, tree::Trace::Ring);
 /// assert_eq!(time("ring", &mut contenders, effort)?[0].name, tree::OURS);

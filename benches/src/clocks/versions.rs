@@ -2,7 +2,7 @@
 //! counter.
 
 use std::collections::{BTreeMap, HashMap};
-use std::fmt::{self, Debug, Write as _};
+use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::hint::black_box;
 
@@ -11,9 +11,9 @@ use crdts::{CmRDT, CvRDT};
 
 use super::data::{Meeting, random_pairs};
 use super::merge::{CRDTS, CRDTS_BY_REFERENCE, State, VCLOCK};
-use super::row::{nanoseconds, times};
-use super::{Chain, Changing, Contender, Effort, Row, Timed, time_anew};
-use crate::{CLOCK, Error};
+use super::{Chain, Changing};
+use crate::report::{format_table, line, number, times};
+use crate::{CLOCK, Contender, Effort, Error, Row, Timed, time_anew};
 
 /// The numbers of actors in each clock.
 const SIZES: [usize; 3] = [5, 16, 64];
@@ -63,34 +63,27 @@ impl Versions {
     /// Formats an 80-column table with one row per case.
     #[must_use]
     pub fn table(&self) -> String {
-        let title =
-            format!("VersionVector merge: {CLOCK} time per merge, and the speedup over each peer");
-        let mut table = format!("{title}\n\n{:<24}{:>8}", "actors", "ns");
-        for heading in HEADINGS {
-            let _ = write!(table, "{heading:>11}");
-        }
-
+        let mut lines = vec![line("actors", ["ns"].into_iter().chain(HEADINGS))];
         for (case, timed) in &self.0 {
             let Some((ours, peers)) = timed.split_first() else { continue };
+            let ratios = peers.iter().filter_map(|peer| Some(times(peer.ratio(ours)?.median)));
             let label = format!("{:>2} {case}", case.actors);
-            let _ = write!(table, "\n{label:<24}{:>8}", nanoseconds(ours.median()));
-            for ratio in peers.iter().filter_map(|peer| peer.ratio(ours)) {
-                let _ = write!(table, "{:>11}", times(ratio.median));
-            }
+            lines.push(line(&label, [number(ours.median())].into_iter().chain(ratios)));
         }
-        table + "\n\ncrdts dots: each entry is applied by reference, without a clone of the clock."
+        format!(
+            "VersionVector merge: {CLOCK} time per merge, and the speedup over each peer\n\n{}\n\n\
+             crdts dots: each entry is applied by reference, without a clone of the clock.",
+            format_table(1, lines),
+        )
     }
 
-    /// One row for each case and competitor.
+    /// One row for each case and contender.
     #[must_use]
     pub fn rows(&self) -> Vec<Row> {
-        let mut rows = Vec::new();
-        for (case, timed) in &self.0 {
-            let Some((ours, peers)) = timed.split_first() else { continue };
-            let name = format!("sparse merge, {case}");
-            rows.extend(peers.iter().map(|peer| Row::new(&name, case.actors, ours, Some(peer))));
-        }
-        rows
+        let cases = self.0.iter().map(|(case, timed)| {
+            Row::compare(&format!("sparse merge, {case}"), Some(case.actors), timed)
+        });
+        cases.flatten().collect()
     }
 }
 
@@ -243,7 +236,7 @@ mod tests {
     #[test]
     fn contenders_agree_in_every_case() {
         let versions = Versions::measure(Effort { rounds: 1, round_ns: 1 }).unwrap();
-        assert_eq!(versions.rows().len(), 4 * SIZES.len() * HEADINGS.len());
+        assert_eq!(versions.rows().len(), 4 * SIZES.len() * (1 + HEADINGS.len()));
         assert!(versions.table().lines().all(|line| line.len() <= 80));
     }
 }

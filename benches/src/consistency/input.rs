@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use consistency::history::generate::{self, Settings};
 use consistency::history::{Operation, OperationId, Operations, ProcessId, write_json_lines};
@@ -12,9 +12,10 @@ use consistency::model::{
 use consistency::transactions::{self, MicroOperation, Plan, Transactions};
 use consistency::verdict::Consistency;
 use consistency::{Format, History, Value, causal, parse};
+use tempfile::{NamedTempFile, TempPath};
 
-use super::Done;
-use crate::Error;
+use super::round::measure_check;
+use crate::{Error, Round};
 
 /// The seed of every generated history.
 pub(super) const SEED: u64 = 1;
@@ -159,13 +160,13 @@ pub(super) const LISTS: Plan = Plan {
     planted: None,
 };
 
-/// Writes the input file of a case: a million reads and writes in Plume's text format. The caller
-/// deletes it.
+/// Writes the input file of a case: a million reads and writes in Plume's text format. Dropping the
+/// path deletes it.
 ///
 /// # Errors
 ///
 /// [`Error::Refused`] if the file cannot be written.
-pub fn prepare(work: &str) -> Result<PathBuf, Error> {
+pub fn prepare(work: &str) -> Result<TempPath, Error> {
     let level = match work {
         "read-committed" => Consistency::StrongSessionMonotonicAtomicView,
         "read-atomic" => Consistency::StrongSessionReadAtomic,
@@ -181,13 +182,14 @@ pub fn prepare(work: &str) -> Result<PathBuf, Error> {
         ..LISTS
     });
 
-    let path = std::env::temp_dir().join(format!("concord-bench-{}-{work}", std::process::id()));
-    write(&history, &path).map_err(|error| failed("the benchmark", error))?;
-    Ok(path)
+    let failed = |error| failed("the benchmark", error);
+    let file = NamedTempFile::new().map_err(failed)?;
+    write(&history, file.as_file()).map_err(failed)?;
+    Ok(file.into_temp_path())
 }
 
-fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
-    let mut out = BufWriter::new(File::create(path)?);
+fn write(history: &Transactions, file: &File) -> std::io::Result<()> {
+    let mut out = BufWriter::new(file);
     for index in 0..history.len() {
         let Some(transaction) = history.get(OperationId(index)) else {
             continue;
@@ -213,9 +215,9 @@ fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
 }
 
 /// The `serde_json` contender for reading JSON lines.
-pub(super) fn with_serde_json() -> Result<Done, Error> {
+pub(super) fn with_serde_json() -> Result<Round, Error> {
     let text = json_lines()?;
-    Ok(Done::of(text.len() as u64, || {
+    Ok(measure_check(text.len() as u64, || {
         let lines = text.lines();
         let trees = lines.map(serde_json::from_str::<serde_json::Value>);
         let read: Result<Vec<_>, _> = trees.collect();

@@ -7,16 +7,17 @@ use consistency::history::{Completion, Operation};
 use consistency::model::{KvInput, KvOutput, RegisterCall, RegisterInput, RegisterOutput};
 use porcupine_rs::{CheckResult, Model, check_operations_timeout};
 
-use super::{Done, input};
-use crate::Error;
+use super::input;
+use super::round::measure_check;
+use crate::{Error, Round};
 
-pub(super) fn run(work: &str, dir: Option<&Path>) -> Result<Done, Error> {
+pub(super) fn run(work: &str, dir: Option<&Path>) -> Result<Round, Error> {
     match work {
         "etcd" => {
             let logs = input::etcd(dir)?;
             let items = logs.iter().map(Vec::len).sum::<usize>() as u64;
             let logs: Vec<_> = logs.iter().map(|log| registers(log)).collect();
-            Ok(Done::of(items, || {
+            Ok(measure_check(items, || {
                 let verdicts: Vec<&str> = logs.iter().map(|log| verdict::<Register>(log)).collect();
                 verdicts.join(", ")
             }))
@@ -25,13 +26,13 @@ pub(super) fn run(work: &str, dir: Option<&Path>) -> Result<Done, Error> {
             let log = input::key_value_log(dir, work)?;
             let operations = key_values(&log);
             let items = log.len() as u64;
-            Ok(Done::of(items, || verdict::<Store>(&operations).to_owned()))
+            Ok(measure_check(items, || verdict::<Store>(&operations).to_owned()))
         }
         "search-40k" | "register-1k" => {
             let history = input::register(work);
             let operations = registers(&history);
             let items = history.len() as u64;
-            Ok(Done::of(items, || verdict::<Register>(&operations).to_owned()))
+            Ok(measure_check(items, || verdict::<Register>(&operations).to_owned()))
         }
         _ => Err(Error::Refused {
             contender: "porcupine-rs",

@@ -1,6 +1,4 @@
-//! The measured cases, and the project's targets for them.
-
-use super::Targets;
+//! The measured cases.
 
 /// The name of our contender.
 pub(super) const OURS: &str = "consistency";
@@ -20,8 +18,6 @@ pub struct Case {
     pub about: &'static str,
     /// The unit in which the input is counted, such as "operation".
     pub item: &'static str,
-    /// The project's target.
-    pub bar: Targets,
     /// The competitors that support this case.
     pub peers: &'static [&'static str],
     /// A result measured elsewhere, with its source. Empty if there is none.
@@ -43,16 +39,11 @@ impl Case {
     }
 }
 
-const fn within(seconds: f64, mebibytes: f64) -> Targets {
-    Targets { seconds_max: Some(seconds), mebibytes_max: Some(mebibytes), rate_min: None }
-}
-
-const fn case(name: &'static str, about: &'static str, bar: Targets) -> Case {
+const fn case(name: &'static str, about: &'static str) -> Case {
     Case {
         name,
         about,
         item: "operation",
-        bar,
         peers: &[],
         quoted: "",
         is_real: false,
@@ -79,98 +70,68 @@ fn searches() -> Vec<Case> {
             ..case(
                 "etcd",
                 "etcd_002 and etcd_007, compare-and-set registers, up to 20 concurrent operations",
-                Targets { seconds_max: Some(0.020), ..Targets::default() },
             )
         }),
         real(Case {
             quoted: "quoted: porcupine (Go) 2.9 s, 303 MB",
-            ..case("c10-ok", "a key-value log of 10 clients, not split by key", within(0.3, 50.0))
+            ..case("c10-ok", "a key-value log of 10 clients, not split by key")
         }),
         real(Case {
             quoted: "quoted: porcupine (Go) 3.3 s, 322 MB",
-            ..case("c10-bad", "like c10-ok, with a violation, not split by key", within(0.3, 50.0))
+            ..case("c10-bad", "like c10-ok, with a violation, not split by key")
         }),
         Case {
             peers: PEERS,
             is_quick: true,
             quoted: "quoted: porcupine (Go) 0.84 s, 720 MB",
-            ..case(
-                "search-40k",
-                "a register, 40,000 operations, 5 clients, by the general search",
-                Targets { mebibytes_max: Some(30.0), ..Targets::default() },
-            )
+            ..case("search-40k", "a register, 40,000 operations, 5 clients, by the general search")
         },
         Case {
             peers: PEERS,
             is_quick: true,
             quoted: "quoted: porcupine (Go): no answer after 5.5 s CPU, 614 MB",
-            ..case("register-1k", "a register, 1,000 operations, 20 clients", Targets::default())
+            ..case("register-1k", "a register, 1,000 operations, 20 clients")
         },
     ]
 }
 
 fn fast_paths() -> Vec<Case> {
-    let million = within(1.5, 250.0);
     let queue = |base: Case| Case { quoted: QUOTED_QUEUE, ..base };
     vec![
         Case {
             is_quick: true,
-            ..case("register-1m", "a register, 1,000,000 operations, 20 clients", million)
+            ..case("register-1m", "a register, 1,000,000 operations, 20 clients")
         },
-        case("set-1m", "a set, 1,000,000 operations, 20 clients", million),
-        queue(case("queue-1m", "a queue, 1,000,000 operations, 20 clients", million)),
-        case("stack-1m", "a stack, 1,000,000 operations, 20 clients", million),
-        case(
-            "priority-queue-1m",
-            "a priority queue, 1,000,000 operations, 20 clients",
-            Targets::default(),
-        ),
+        case("set-1m", "a set, 1,000,000 operations, 20 clients"),
+        queue(case("queue-1m", "a queue, 1,000,000 operations, 20 clients")),
+        case("stack-1m", "a stack, 1,000,000 operations, 20 clients"),
+        case("priority-queue-1m", "a priority queue, 1,000,000 operations, 20 clients"),
     ]
 }
 
 fn counters() -> Vec<Case> {
-    let second = Targets { seconds_max: Some(1.0), ..Targets::default() };
     [
         ("counter-2k", "a counter, 2,000 operations, 30 clients, 2 % timeouts"),
         ("bank-2k", "a bank of 8 accounts, 2,000 operations, 30 clients, 2 % timeouts"),
     ]
-    .map(|(name, about)| Case { is_quick: true, ..case(name, about, second) })
+    .map(|(name, about)| Case { is_quick: true, ..case(name, about) })
     .into()
 }
 
 fn weaker_models() -> Vec<Case> {
-    let seconds = |max| Targets { seconds_max: Some(max), ..Targets::default() };
     vec![
         case(
             "sequential-100k",
             "sequential consistency, 100,000 operations, 10 clients, 3 keys, reads up to 3 writes behind",
-            seconds(5.0),
         ),
-        case(
-            "sequential-100k-bad",
-            "like sequential-100k, with one much staler read near the end",
-            seconds(5.0),
-        ),
+        case("sequential-100k-bad", "like sequential-100k, with one much staler read near the end"),
         case(
             "causal-10k-keys",
             "causal consistency, 1,000,000 operations, 1,000 sessions, 10,000 keys",
-            Targets::default(),
         ),
-        case(
-            "causal-10-keys",
-            "the same check on 10 keys; it should take at most three times as long",
-            seconds(15.0),
-        ),
-        case(
-            "convergence-10k-keys",
-            "causal convergence of the history on 10,000 keys",
-            Targets::default(),
-        ),
-        case(
-            "convergence-10-keys",
-            "the same check on 10 keys; it should take at most three times as long",
-            seconds(15.0),
-        ),
+        case("causal-10-keys", "the same check on 10 keys"),
+        case("convergence-10k-keys", "causal convergence of the history on 10,000 keys"),
+        case("convergence-10-keys", "the same check on 10 keys"),
     ]
 }
 
@@ -182,48 +143,31 @@ fn transactions() -> Vec<Case> {
             ..case(
                 "read-committed",
                 "1,000,000 reads and writes, 200,000 transactions, 1,000 sessions, including file parsing",
-                within(0.8, 150.0),
             )
         }),
         events(Case {
             quoted: "quoted: AWDIT 1.40 s, 235 MB",
-            ..case("read-atomic", "the same history size as read-committed", within(1.4, 150.0))
+            ..case("read-atomic", "the same history size as read-committed")
         }),
         events(Case {
             quoted: "quoted: AWDIT 14.3 s, 3.45 GB",
-            ..case("causal", "the same history size as read-committed", within(10.0, 350.0))
+            ..case("causal", "the same history size as read-committed")
         }),
         Case {
             item: "transaction",
             quoted: "quoted: Elle's authors, 100,000 to 160,000 transactions/s on several cores",
-            ..case(
-                "list-append",
-                "list-append, 1,000,000 transactions, strict serializability",
-                Targets {
-                    mebibytes_max: Some(2_048.0),
-                    rate_min: Some(200_000.0),
-                    seconds_max: None,
-                },
-            )
+            ..case("list-append", "list-append, 1,000,000 transactions, strict serializability")
         },
     ]
 }
 
 fn parsers() -> Vec<Case> {
-    let reads = |name, about, rate| Case {
-        item: "byte",
-        is_quick: true,
-        ..case(name, about, Targets { rate_min: Some(rate), ..Targets::default() })
-    };
+    let reads = |name, about| Case { item: "byte", is_quick: true, ..case(name, about) };
     vec![
         Case {
             peers: &[SERDE_JSON],
-            ..reads(
-                "read-json",
-                "JSON lines of a register with keys, from memory to operations",
-                200e6,
-            )
+            ..reads("read-json", "JSON lines of a register with keys, from memory to operations")
         },
-        reads("read-edn", "the same events as Jepsen EDN, from memory to operations", 100e6),
+        reads("read-edn", "the same events as Jepsen EDN, from memory to operations"),
     ]
 }

@@ -6,10 +6,11 @@ use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History};
 use todc_utils::specifications::Specification;
 
-use super::{Done, input};
-use crate::Error;
+use super::input;
+use super::round::measure_check;
+use crate::{Error, Round};
 
-pub(super) fn run(work: &str) -> Result<Done, Error> {
+pub(super) fn run(work: &str) -> Result<Round, Error> {
     if !matches!(work, "search-40k" | "register-1k") {
         return Err(Error::Refused {
             contender: "todc-utils",
@@ -20,7 +21,7 @@ pub(super) fn run(work: &str) -> Result<Done, Error> {
     let operations = input::register(work);
     let items = operations.len() as u64;
     let history = History::from_actions(actions(&operations));
-    Ok(Done::of(items, || {
+    Ok(measure_check(items, || {
         let holds = WGLChecker::<Register>::is_linearizable(history);
         if holds { "holds" } else { "violated" }.to_owned()
     }))

@@ -131,7 +131,7 @@ fn run<N: Net>(nodes: u32, graph: Graph, history: &History) -> Result<Option<u32
 }
 
 /// One library's results on the link graphs of one cluster size.
-#[derive(Clone, Copy, Debug, PartialEq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Survival {
     /// The library and its version.
     pub name: &'static str,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::Load;
+use crate::harness::run_child;
 use crate::{Error, Sample};
 
 /// A program that is called with a load and a number of messages and prints a [`Sample`].
@@ -34,17 +35,7 @@ impl Child {
     /// assert!(matches!(child.run(Load::PING_PONG, 2), Err(Error::Child { .. })));
     /// ```
     pub fn run(&self, load: Load, messages: u64) -> Result<Sample, Error> {
-        let failed =
-            |why: String| Error::Child { program: self.program.display().to_string(), why };
-        let output = Command::new(&self.program)
-            .arg(load.to_string())
-            .arg(messages.to_string())
-            .output()
-            .map_err(|error| failed(error.to_string()))?;
-        if !output.status.success() {
-            let text = String::from_utf8_lossy(&output.stderr);
-            return Err(failed(format!("{}: {}", output.status, text.trim())));
-        }
-        serde_json::from_slice(&output.stdout).map_err(|error| failed(error.to_string()))
+        let mut command = Command::new(&self.program);
+        run_child(command.arg(load.to_string()).arg(messages.to_string()), None)
     }
 }

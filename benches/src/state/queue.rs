@@ -7,8 +7,10 @@ use std::{io, mem, thread};
 
 use super::example::{Node, peak_bytes};
 use super::process::free_addresses;
-use super::{Figure, Place, failed};
-use crate::Error;
+use super::{Place, failed, figure, megabytes};
+use crate::{Error, Row};
+
+const OURS: &str = "queue";
 
 const JOB_BYTES: u64 = 1_000;
 
@@ -18,20 +20,17 @@ const FILL_JOBS: u64 = 500;
 /// How long a snapshot may still take after the last write.
 const SNAPSHOT_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
-/// The target for the pause, in seconds per megabyte: 0.7 s at 230 MB.
-const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
-
 /// Fills the queue, and replaces its jobs until every node has taken two snapshots of the whole
 /// state.
 ///
 /// # Errors
 ///
 /// A node exited, rejected a request, or lost jobs.
-pub fn snapshots(queue: &Path, location: &Place, size_mb: u64) -> Result<Vec<Figure>, Error> {
-    run(queue, location, size_mb).map_err(failed("queue"))
+pub fn snapshots(queue: &Path, location: &Place, size_mb: u64) -> Result<Vec<Row>, Error> {
+    run(queue, location, size_mb).map_err(failed(OURS))
 }
 
-fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
+fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Row>> {
     let addresses = free_addresses(location.first_port, 3)?;
     let start = |id: u32| {
         let directory = location.directory.join(id.to_string());
@@ -83,16 +82,19 @@ fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> 
 
     let case = |what: &str| format!("{size_mb} MB in memory: {what}");
     Ok(vec![
-        Figure::new(case("longest pause, CPU of the node's thread"), pause_s, "s")
-            .at_most(PAUSE_S_PER_MB_MAX * size_mb as f64),
-        Figure::megabytes(
-            case("minimum log distance between nodes' pauses"),
+        figure(OURS, &case("longest pause, CPU of the node's thread"), pause_s, "seconds"),
+        megabytes(
+            OURS,
+            &case("minimum log distance between nodes' pauses"),
             entries * FILL_JOBS * JOB_BYTES,
         ),
-        Figure::new(case("peak memory/state size, while filling"), peak_ratio_fill, "x")
-            .at_most(3.0),
-        Figure::new(case("peak memory/state size, while overwriting"), peak_ratio_replace, "x")
-            .at_most(3.0),
+        figure(OURS, &case("peak memory/state size, while filling"), peak_ratio_fill, "factor"),
+        figure(
+            OURS,
+            &case("peak memory/state size, while overwriting"),
+            peak_ratio_replace,
+            "factor",
+        ),
     ])
 }
 

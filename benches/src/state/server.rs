@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use super::process::{Process, free_addresses};
 use super::resp::{Client, ROUND_KEYS};
-use super::{Figure, Place, failed, median};
-use crate::Error;
+use super::{Place, failed, figure, megabytes};
+use crate::{Error, Round, Row, interleave};
 
 const OURS: &str = "concord serve";
 const REDIS: &str = "redis-server";
@@ -37,7 +37,7 @@ pub fn restart(
     location: &Place,
     keys: u64,
     samples: usize,
-) -> Result<Vec<Figure>, Error> {
+) -> Result<Vec<Row>, Error> {
     let addresses = free_addresses(location.first_port, 2).map_err(failed(OURS))?;
     let mut ours = serve(concord, location, &addresses[..1], 0);
     let mut redis = Command::new(REDIS);
@@ -53,24 +53,15 @@ pub fn restart(
         filled => filled.map(|()| true).map_err(failed(REDIS))?,
     };
 
-    let (mut own, mut others) = (Vec::new(), Vec::new());
-    for _ in 0..samples {
-        own.push(load(&mut ours, &addresses[0], keys).map_err(failed(OURS))?);
-        if has_redis {
-            others.push(load(&mut redis, &addresses[1], keys).map_err(failed(REDIS))?);
-        }
-    }
-
-    let case = format!("restart with {keys} keys, CPU");
-    let mut figures = vec![Figure::new(format!("{case}: {OURS}"), median(&own), "s")];
-    if has_redis {
-        let ratios: Vec<f64> = own.iter().zip(&others).map(|(own, other)| own / other).collect();
-        figures.push(Figure::new(format!("{case}: {REDIS}"), median(&others), "s"));
-        figures.push(Figure::new(format!("{case}: ours/peer"), median(&ratios), "x").at_most(2.0));
-    } else {
-        crate::error::note("redis-server is not installed: NOT RUN");
-    }
-    Ok(figures)
+    let timed = interleave(&[OURS, REDIS], samples, |index| {
+        let cpu_s = match index {
+            0 => load(&mut ours, &addresses[0], keys).map_err(failed(OURS))?,
+            _ if has_redis => load(&mut redis, &addresses[1], keys).map_err(failed(REDIS))?,
+            _ => return Err(Error::Unfinished { why: "not installed: NOT RUN".to_owned() }),
+        };
+        Ok(Round::new(cpu_s * 1e9))
+    })?;
+    Ok(Row::compare(&format!("restart with {keys} keys"), None, &timed))
 }
 
 /// Fills a cluster to 95 % of its memory limit, overwrites random keys, and reports the peak
@@ -79,13 +70,13 @@ pub fn restart(
 /// # Errors
 ///
 /// A node exited, or rejected writes.
-pub fn memory(concord: &Path, location: &Place, load: Limited) -> Result<Vec<Figure>, Error> {
+pub fn memory(concord: &Path, location: &Place, load: Limited) -> Result<Vec<Row>, Error> {
     let peak_bytes = overwrite(concord, location, load).map_err(failed(OURS))?;
     let Limited { limit_mib, value_bytes, .. } = load;
     let case = format!("peak memory, --memory-max {limit_mib}M, values of {value_bytes} bytes");
     let ratio = peak_bytes as f64 / (limit_mib << 20) as f64;
-    let ratio = Figure::new(format!("{case}: peak/limit"), ratio, "x").at_most(1.5);
-    Ok(vec![Figure::megabytes(case, peak_bytes), ratio])
+    let ratio = figure(OURS, &format!("{case}: peak/limit"), ratio, "factor");
+    Ok(vec![megabytes(OURS, &case, peak_bytes), ratio])
 }
 
 fn overwrite(concord: &Path, location: &Place, load: Limited) -> io::Result<u64> {

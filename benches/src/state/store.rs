@@ -9,8 +9,10 @@ use std::time::{Duration, Instant};
 
 use super::example::{Node, peak_bytes};
 use super::process::free_addresses;
-use super::{Figure, Place, failed, median};
-use crate::Error;
+use super::{Place, failed, figure, median, megabytes};
+use crate::{Error, Row};
+
+const OURS: &str = "store";
 
 const VALUE_BYTES: u64 = 4_000;
 
@@ -20,14 +22,6 @@ const FILL_KEYS: u64 = 500;
 /// The write rate during a join: 0.5 MB/s. A transfer restarts if 64 MiB are written meanwhile.
 const JOIN_KEYS: u64 = 25;
 const JOIN_PAUSE: Duration = Duration::from_millis(200);
-
-/// The log size target. It allows for two snapshot intervals of 16 MiB, two segments that are still
-/// partly needed, one spare segment, and a margin.
-const LOG_MB_MAX: f64 = 128.0;
-
-/// The smallest state that fills the node's caches and log. Ratios to a smaller state have no
-/// target.
-const SATURATED_MB: u64 = 200;
 
 /// The measurements at one state size.
 struct Run {
@@ -49,37 +43,38 @@ pub fn on_disk(
     location: &Place,
     sizes_mb: [u64; 2],
     samples: usize,
-) -> Result<Vec<Figure>, Error> {
-    let (mut figures, mut runs) = (Vec::new(), Vec::new());
+) -> Result<Vec<Row>, Error> {
+    let (mut rows, mut runs) = (Vec::new(), Vec::new());
     for size_mb in sizes_mb {
         let location = Place { directory: location.directory.join("store"), ..*location };
         let run = run(store, &location, size_mb * 1_000_000 / VALUE_BYTES, samples);
         let removed = fs::remove_dir_all(&location.directory);
-        let run = run.and_then(|run| removed.map(|()| run)).map_err(failed("store"))?;
+        let run = run.and_then(|run| removed.map(|()| run)).map_err(failed(OURS))?;
 
         let case = |what: &str| format!("{size_mb} MB on disk: {what}");
-        figures.extend([
-            Figure::megabytes(case("peak memory under writes"), run.writing_bytes).at_most(200.0),
-            Figure::megabytes(case("peak memory during a join"), run.joining_bytes).at_most(200.0),
-            Figure::new(case("duration of the join"), run.join_s, "s"),
-            Figure::megabytes(case("largest log directory"), run.log_bytes).at_most(LOG_MB_MAX),
-            Figure::new(case("start after kill -9, until the first read"), run.start_s, "s"),
-            Figure::new(case("start after kill -9, CPU of a node"), run.start_cpu_s, "s"),
+        rows.extend([
+            megabytes(OURS, &case("peak memory under writes"), run.writing_bytes),
+            megabytes(OURS, &case("peak memory during a join"), run.joining_bytes),
+            figure(OURS, &case("duration of the join"), run.join_s, "seconds"),
+            megabytes(OURS, &case("largest log directory"), run.log_bytes),
+            figure(
+                OURS,
+                &case("start after kill -9, until the first read"),
+                run.start_s,
+                "seconds",
+            ),
+            figure(OURS, &case("start after kill -9, CPU of a node"), run.start_cpu_s, "seconds"),
         ]);
         runs.push(run);
     }
 
     let memory = |run: &Run| run.writing_bytes.max(run.joining_bytes) as f64;
     let (small, large) = (&runs[0], &runs[1]);
-    let ratios = [
-        ("large/small: peak memory", memory(large) / memory(small), 1.25),
-        ("large/small: start", large.start_s / small.start_s, 2.0),
-    ];
-    figures.extend(ratios.map(|(case, ratio, target)| Figure {
-        at_most: (sizes_mb[0] >= SATURATED_MB).then_some(target),
-        ..Figure::new(case, ratio, "x")
-    }));
-    Ok(figures)
+    rows.extend([
+        figure(OURS, "large/small: peak memory", memory(large) / memory(small), "factor"),
+        figure(OURS, "large/small: start", large.start_s / small.start_s, "factor"),
+    ]);
+    Ok(rows)
 }
 
 fn run(store: &Path, location: &Place, keys: u64, samples: usize) -> io::Result<Run> {

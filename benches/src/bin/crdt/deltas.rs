@@ -4,8 +4,8 @@
 
 use std::hint::black_box;
 
-use benches::clocks::{Contender, Effort, Random, Row, time};
-use benches::{Error, Options, print_json, print_line};
+use benches::clocks::Random;
+use benches::{Contender, Effort, Error, Options, Report, Row, time};
 use crdt::{Counter, DeltaSet, OrMap, TryMerge};
 
 use crate::{Counters, NO_OVERFLOW};
@@ -19,18 +19,14 @@ const SENDER: u64 = 0;
 const RECEIVER: u64 = 1;
 
 const HEADING: &str = "
-Merge of one delta in ns, by the number of entries.
-`cargo xtask bench crdt --allocations` adds the memory in bytes per entry.
+Merge of one delta, by the number of entries.
+`cargo xtask bench crdt --allocations` adds the memory in bytes per entry.";
 
-                                                1,000   10,000  100,000   growth";
-
-pub(crate) fn run(options: Options) -> Result<(), Error> {
-    if !options.json {
-        print_line(HEADING)?;
-    }
-    rows::<Set>("DeltaSet", options)?;
-    rows::<Counters>("OrMap<Counter>", options)?;
-    rows::<Nested>("OrMap<OrMap<Counter>>", options)
+pub(crate) fn run(report: &Report, options: Options) -> Result<(), Error> {
+    report.prose(HEADING)?;
+    table::<Set>(report, "DeltaSet", options)?;
+    table::<Counters>(report, "OrMap<Counter>", options)?;
+    table::<Nested>(report, "OrMap<OrMap<Counter>>", options)
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -50,45 +46,34 @@ const KINDS: [(&str, Kind); 5] = [
     ("try_merge", Kind::Checked),
 ];
 
-fn rows<T: Keyed>(name: &str, options: Options) -> Result<(), Error> {
+fn table<T: Keyed>(report: &Report, name: &str, options: Options) -> Result<(), Error> {
+    let mut rows = Vec::new();
     for (label, kind) in KINDS {
         let case = format!("{name}, {label}");
         let mut contenders = SIZES.map(|size| contender::<T>(kind, size));
         let timed = time(&case, &mut contenders, Effort::of(options))?;
-
-        let rows =
-            [0, 1, 2].map(|index| Row::new(&case, SIZES[index] as usize, &timed[index], None));
-        print(rows, |row| row.ns, options.json)?;
+        for (size, timed) in SIZES.into_iter().zip(&timed) {
+            rows.extend(Row::compare(&case, Some(size as usize), [timed]));
+        }
     }
 
-    if !options.json && cfg!(not(feature = "counted")) {
-        return Ok(());
+    // JSON has these rows in every build, because `xtask` joins the rows of two builds.
+    if options.json || cfg!(feature = "counted") {
+        for size in SIZES {
+            let row = Row::new(&format!("{name}, memory"), Some(size as usize), "crdt");
+            #[cfg(feature = "counted")]
+            let row = row.with_figure("bytes", bytes_per_entry::<T>(size) as f64);
+            rows.push(row);
+        }
     }
-    let case = format!("{name}, memory");
-    let rows = SIZES.map(|size| Row {
-        case: case.clone(),
-        n: size as usize,
-        #[cfg(feature = "counted")]
-        bytes: bytes_per_entry::<T>(size),
-        ..Row::default()
-    });
-    print(rows, |row| row.bytes.map(|bytes| bytes as f64), options.json)
+    report.table(name, &rows)
 }
 
 #[cfg(feature = "counted")]
-fn bytes_per_entry<T: Keyed>(size: u64) -> Option<usize> {
+fn bytes_per_entry<T: Keyed>(size: u64) -> u64 {
     let mut state = T::default();
     let usage = allocation_counter::measure(|| state = populated_state(size));
-    (usage.bytes_current as usize).checked_div(size as usize)
-}
-
-fn print(rows: [Row; 3], figure: fn(&Row) -> Option<f64>, is_json: bool) -> Result<(), Error> {
-    if is_json {
-        return rows.into_iter().try_for_each(|row| print_json(&Row { bench: "crdt", ..row }));
-    }
-    let [small, medium, large] = rows.each_ref().map(|row| figure(row).unwrap_or(f64::NAN));
-    let growth = large / small;
-    print_line(&format!("{:<44}{small:>9.0}{medium:>9.0}{large:>9.0}{growth:>8.1}x", rows[0].case))
+    usage.bytes_current as u64 / size
 }
 
 /// Returns a state that contains the keys `0..size`, inserted in a scattered order.

@@ -2,8 +2,8 @@
 //! again, and encodes the change. Another replica decodes and merges it. `crdt` sends a delta, and
 //! `crdts` an operation.
 
-use benches::clocks::{Contender, Effort, Random, Row, time};
-use benches::{Error, Options, print_json, print_line};
+use benches::clocks::Random;
+use benches::{Contender, Effort, Error, Report, Row, time};
 use bincode::config::standard;
 use crdt::{Actor, DeltaSet, Merge, MvRegister, OrMap};
 use crdts::{CmRDT, MVReg, Map, Orswot};
@@ -17,57 +17,49 @@ const EDITS_PER_BATCH: u64 = 500;
 const DEVICES: [&str; 3] = ["phone", "laptop", "tablet"];
 
 const MAP_HEADING: &str = "
-One overwrite in a map of strings: edited, encoded, decoded and merged.
-
-                                  keys    crdt, ns   crdts, ns   speedup";
+One overwrite in a map of strings: edited, encoded, decoded and merged.";
 
 const SET_HEADING: &str = "
-One insert of a string that a set already contains, measured in the same way.
-
-                              elements    crdt, ns   crdts, ns   speedup";
+One insert of a string that a set already contains, measured in the same way.";
 
 type OurMap<A> = OrMap<String, MvRegister<String, A>>;
 type PeerMap<A> = Map<String, MVReg<String, A>, A>;
 type OurSet<A> = DeltaSet<String, A>;
 type PeerSet<A> = Orswot<String, A>;
 
-pub(crate) fn run(options: Options) -> Result<(), Error> {
+pub(crate) fn run(report: &Report, effort: Effort) -> Result<(), Error> {
     let ids = [1, 2, 3].map(|device| 0x10_e4b5_9c61_3fa8_u64 / device);
     let names = DEVICES.map(|name| Actor::new(name.to_owned(), ids[0]));
-    let heading = |text| if options.json { Ok(()) } else { print_line(text) };
 
-    heading(MAP_HEADING)?;
-    rows::<_, OurMap<_>, PeerMap<_>>("edit, integer actors", &ids, options)?;
-    rows::<_, OurMap<_>, PeerMap<_>>("edit, named actors", &names, options)?;
+    report.prose(MAP_HEADING)?;
+    table::<_, OurMap<_>, PeerMap<_>>(report, "edit, integer actors", &ids, effort)?;
+    table::<_, OurMap<_>, PeerMap<_>>(report, "edit, named actors", &names, effort)?;
 
-    heading(SET_HEADING)?;
-    rows::<_, OurSet<_>, PeerSet<_>>("set edit, integer actors", &ids, options)?;
-    rows::<_, OurSet<_>, PeerSet<_>>("set edit, named actors", &names, options)
+    report.prose(SET_HEADING)?;
+    table::<_, OurSet<_>, PeerSet<_>>(report, "set edit, integer actors", &ids, effort)?;
+    table::<_, OurSet<_>, PeerSet<_>>(report, "set edit, named actors", &names, effort)
 }
 
-fn rows<A, Ours, Peer>(case: &str, actors: &[A; 3], options: Options) -> Result<(), Error>
+fn table<A, Ours, Peer>(
+    report: &Report,
+    case: &str,
+    actors: &[A; 3],
+    effort: Effort,
+) -> Result<(), Error>
 where
     A: ActorId,
     Ours: Replica<A>,
     Peer: Replica<A>,
 {
+    let mut rows = Vec::new();
     for size in SIZES {
         let mut contenders = [
             contender::<A, Ours>("crdt", actors, size),
             contender::<A, Peer>("crdts 7.3.2, operations", actors, size),
         ];
-        let timed = time(case, &mut contenders, Effort::of(options))?;
-        let row = Row { bench: "crdt", ..Row::new(case, size, &timed[0], Some(&timed[1])) };
-
-        if options.json {
-            print_json(&row)?;
-        } else {
-            let [ours, peer, ratio] =
-                [row.ns, row.peer_ns, row.ratio].map(|it| it.unwrap_or(f64::NAN));
-            print_line(&format!("{case:<30}{size:>8}{ours:>12.0}{peer:>12.0}{ratio:>9.2}x"))?;
-        }
+        rows.extend(Row::compare(case, Some(size), &time(case, &mut contenders, effort)?));
     }
-    Ok(())
+    report.table(case, &rows)
 }
 
 fn contender<A: ActorId, R: Replica<A>>(name: &str, actors: &[A; 3], size: usize) -> Contender {

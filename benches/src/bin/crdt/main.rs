@@ -9,8 +9,8 @@ mod edits;
 use std::hint::black_box;
 use std::process::ExitCode;
 
-use benches::clocks::{Contender, Effort, Random, Row, Timed, time_anew};
-use benches::{Error, Options, ended, name_clock, print_json, print_line};
+use benches::clocks::Random;
+use benches::{Contender, Effort, Error, Options, Report, Row, ended, name_clock, time_anew};
 use clap::Parser;
 use crdt::{Counter, DeltaSet, Diff, HlcStamp, LwwRegister, Merge, MvRegister, OrMap, OrSet};
 use crdts::{CmRDT, CvRDT, LWWReg, MVReg, Map, Orswot, PNCounter};
@@ -60,43 +60,23 @@ fn run(options: Options) -> Result<(), Error> {
         ("MvRegister, 16 actors", multi, load(16, 160, 8)),
     ];
 
-    if !options.json {
-        print_line(&name_clock(HEADING))?;
-    }
+    let report = Report::new("crdt", options);
+    let effort = Effort::of(options);
+    report.prose(&name_clock(HEADING))?;
     for (case, contenders, load) in cases {
-        let timed = time_anew(case, || contenders(load), Effort::of(options))?;
-        print_case(case, load, &timed, options.json)?;
+        let timed = time_anew(case, || contenders(load), effort)?;
+        report.table(case, &Row::compare(case, Some(load.actors as usize), &timed))?;
     }
 
-    deltas::run(options)?;
-    edits::run(options)?;
-
-    if !options.json {
-        print_line(SIZES_HEADING)?;
-    }
-    sizes().iter().try_for_each(|sizes| sizes.print(options.json))
+    deltas::run(&report, options)?;
+    edits::run(&report, effort)?;
+    report.table(SIZES_HEADING, &sizes().concat())
 }
 
 const HEADING: &str = "\
-CRDT merge: {clock} time per merge. speedup: the time of crdts 7.3.2 / ours.
+CRDT merge: {clock} time per merge. peer/ours above 1 means that we are faster.
 crdts merges by value: `owned` leaves out the clone and the drop of the argument.
-`20 + 2`: the replicas share 20 updates, and each has 2 more.
-
-                                  crdt      crdts, cloned       crdts, owned
-                                      ns         ns speedup         ns speedup";
-
-fn print_case(case: &str, load: Load, timed: &[Timed], is_json: bool) -> Result<(), Error> {
-    let (ours, peers) = timed.split_first().ok_or(Error::NoSamples)?;
-    let mut line = format!("{case:<30}{:>10.1}", ours.median());
-    for peer in peers {
-        let row = Row { bench: "crdt", ..Row::new(case, load.actors as usize, ours, Some(peer)) };
-        line += &format!("{:>11.1}{:>7.2}x", peer.median(), row.ratio.unwrap_or(f64::NAN));
-        if is_json {
-            print_json(&row)?;
-        }
-    }
-    if is_json { Ok(()) } else { print_line(&line) }
-}
+`20 + 2`: the replicas share 20 updates, and each has 2 more.";
 
 /// The workload of a benchmark case.
 #[derive(Clone, Copy)]
@@ -384,81 +364,62 @@ impl Replica for PeerSets {
     }
 }
 
-const SIZES_HEADING: &str = "
-Bytes in bincode of one change to 1,000 elements or keys. crdts has no deltas: it sends its
-state, or an operation that must arrive in order and cannot be recomputed after a loss.
-
-                                 delta  summary  crdts, state  crdts, operation";
+const SIZES_HEADING: &str = "\
+Bytes in bincode of one change to 1,000 elements or keys. A replica requests a lost delta with a
+summary. crdts has no deltas: it sends its state, or an operation that must arrive in order and
+cannot be recomputed after a loss.";
 
 const ELEMENTS: u64 = 1_000;
 
-/// The bytes that each library sends for one change.
-struct Sizes {
-    case: &'static str,
-    delta: usize,
-    /// The size of the summary that a replica sends to request a lost delta.
-    summary: usize,
-    peer_state: usize,
-    peer_operation: usize,
-}
-
-impl Sizes {
-    /// Makes one change to both libraries' replicas of 1,000 elements, which three actors wrote.
-    fn of<Ours, Theirs>(
-        case: &'static str,
-        ours: impl FnOnce(&mut Ours) -> Ours,
-        theirs: impl FnOnce(&Theirs) -> Theirs::Op,
-    ) -> Self
-    where
-        Ours: Replica + Diff<Summary: Serialize> + Serialize,
-        Theirs: Replica + CmRDT<Op: Serialize> + Serialize,
-    {
-        let mut own = Ours::default();
-        let mut peer = Theirs::default();
-        for value in 0..ELEMENTS {
-            let update = Update { actor: value % 3, time: value, value, is_removal: false };
-            own.update(update);
-            peer.update(update);
-        }
-
-        let summary = bytes(&own.summary());
-        let operation = theirs(&peer);
-        let peer_operation = bytes(&operation);
-        peer.apply(operation);
-        let delta = bytes(&ours(&mut own));
-        Self { case, delta, summary, peer_state: bytes(&peer), peer_operation }
+/// Makes one change to both libraries' replicas of 1,000 elements, which three actors wrote, and
+/// returns the bytes that each sends.
+fn sizes_of<Ours, Theirs>(
+    case: &str,
+    ours: impl FnOnce(&mut Ours) -> Ours,
+    theirs: impl FnOnce(&Theirs) -> Theirs::Op,
+) -> [Row; 3]
+where
+    Ours: Replica + Diff<Summary: Serialize> + Serialize,
+    Theirs: Replica + CmRDT<Op: Serialize> + Serialize,
+{
+    let mut own = Ours::default();
+    let mut peer = Theirs::default();
+    for value in 0..ELEMENTS {
+        let update = Update { actor: value % 3, time: value, value, is_removal: false };
+        own.update(update);
+        peer.update(update);
     }
 
-    fn print(&self, is_json: bool) -> Result<(), Error> {
-        let Self { case, delta, summary, peer_state, peer_operation } = *self;
-        if !is_json {
-            let peer = format!("{peer_state:>14}{peer_operation:>18}");
-            return print_line(&format!("{case:<30}{delta:>8}{summary:>9}{peer}"));
-        }
-        for peer in [("crdts 7.3.2, state", peer_state), ("crdts 7.3.2, operation", peer_operation)]
-        {
-            let row = Row::bytes(case, ELEMENTS as usize, delta, Some(peer));
-            print_json(&Row { bench: "crdt", ..row })?;
-        }
-        Ok(())
-    }
+    let summary_bytes = bytes(&own.summary());
+    let operation = theirs(&peer);
+    let operation_bytes = bytes(&operation);
+    peer.apply(operation);
+
+    let row = |contender, bytes: f64| {
+        Row::new(case, Some(ELEMENTS as usize), contender).with_figure("bytes", bytes)
+    };
+    [
+        row("crdt, delta", bytes(&ours(&mut own))).with_figure("summary_bytes", summary_bytes),
+        row("crdts 7.3.2, state", bytes(&peer)),
+        row("crdts 7.3.2, operation", operation_bytes),
+    ]
 }
 
-fn sizes() -> [Sizes; 4] {
+fn sizes() -> [[Row; 3]; 4] {
     // Actor 0 changes an element of actor 1, so that removing a counter must record a reset marker.
     let (actor, old) = (0, 997);
     [
-        Sizes::of(
+        sizes_of(
             "DeltaSet, insert",
             |set: &mut DeltaSet<_, _>| set.insert(&actor, ELEMENTS).expect(NO_OVERFLOW),
             |set: &Orswot<_, _>| set.add(ELEMENTS, set.read_ctx().derive_add_ctx(actor)),
         ),
-        Sizes::of(
+        sizes_of(
             "DeltaSet, remove",
             |set: &mut DeltaSet<_, _>| set.remove(&old),
             |set: &Orswot<_, _>| set.rm(old, set.contains(&old).derive_rm_ctx()),
         ),
-        Sizes::of(
+        sizes_of(
             "OrMap<Counter>, add",
             |map: &mut Counters| {
                 Counters::update(map, &actor, old, |counter| counter.add(1)).expect(NO_OVERFLOW)
@@ -468,7 +429,7 @@ fn sizes() -> [Sizes; 4] {
                 PeerCounters::update(map, old, context, |counter, _| counter.inc(actor))
             },
         ),
-        Sizes::of(
+        sizes_of(
             "OrMap<Counter>, remove",
             |map: &mut Counters| map.remove(&actor, &old).expect(NO_OVERFLOW),
             |map: &PeerCounters| map.rm(old, map.get(&old).derive_rm_ctx()),
@@ -476,7 +437,7 @@ fn sizes() -> [Sizes; 4] {
     ]
 }
 
-fn bytes(value: &impl Serialize) -> usize {
+fn bytes(value: &impl Serialize) -> f64 {
     let encoded = bincode::serde::encode_to_vec(value, bincode::config::standard());
-    encoded.expect("bincode encodes integers and collections").len()
+    encoded.expect("bincode encodes integers and collections").len() as f64
 }

@@ -11,9 +11,10 @@ use clocks::{VectorClock, VersionVector};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::Contender;
+use crate::clocks::Chain;
 use crate::clocks::by_hand::merge_with_max;
 use crate::clocks::merge::State;
-use crate::clocks::{Chain, Contender};
 
 pub(crate) const PACKED: &str = "packed, merge_bytes";
 pub(super) const WIRE: &str = "Wire, merge_bytes";

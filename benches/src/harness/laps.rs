@@ -1,9 +1,11 @@
-//! The microbenchmark harness: times batches (*laps*) of short operations in interleaved rounds.
+//! Rounds of operations that are too short to time singly, and so run in batches (*laps*).
+//!
+//! The loop within a lap is compiled for its contender. Only the call of a whole lap is dynamic.
 
 use std::hint::black_box;
 
-use crate::measure::if_counted;
-use crate::{Error, Options, Spread, cpu_ns, measure};
+use super::{Round, Timed, interleave};
+use crate::{Error, Options, cpu_ns, measure};
 
 /// One implementation of a benchmark case, which runs a batch (*lap*) of operations at a time.
 pub struct Contender {
@@ -196,39 +198,6 @@ impl Effort {
     }
 }
 
-/// The cost of one operation of a contender.
-#[derive(Clone, Debug)]
-pub struct Timed {
-    /// The name of the contender.
-    pub name: String,
-    /// CPU nanoseconds per operation, for each round.
-    pub ns: Vec<f64>,
-    /// Allocations per operation; NaN without the feature `counted`.
-    pub allocations: f64,
-}
-
-impl Timed {
-    /// Returns the median, minimum and maximum over the rounds.
-    #[must_use]
-    pub fn spread(&self) -> Option<Spread> {
-        Spread::of(&self.ns)
-    }
-
-    /// The median.
-    #[must_use]
-    pub fn median(&self) -> f64 {
-        self.spread().map_or(f64::NAN, |spread| spread.median)
-    }
-
-    /// Returns this contender's time divided by ours, computed per round.
-    #[must_use]
-    pub fn ratio(&self, ours: &Self) -> Option<Spread> {
-        let rounds = self.ns.iter().zip(&ours.ns);
-        let ratios: Vec<f64> = rounds.map(|(theirs, ours)| theirs / ours).collect();
-        Spread::of(&ratios)
-    }
-}
-
 /// Checks that all contenders compute the same result, then measures them in interleaved rounds.
 ///
 /// # Errors
@@ -236,38 +205,32 @@ impl Timed {
 /// [`Error::Differs`] if a result differs from the first contender's, or [`Error::NoSamples`].
 ///
 /// ```
-/// use benches::clocks::{Contender, Effort, time};
+/// use benches::{Contender, Effort, time};
 /// let sum = |name: &str| {
 ///     let run = |sum: &mut u64| (0..100).for_each(|i| *sum = std::hint::black_box(*sum + i));
 ///     Contender::with_reset(name, 100, 0, |sum| *sum = 0, run, |sum| vec![*sum])
 /// };
 /// let effort = Effort { rounds: 3, round_ns: 10_000 };
 /// let timed = time("sums", &mut [sum("a"), sum("b")], effort)?;
-/// assert_eq!((timed.len(), timed[0].ns.len()), (2, 3));
+/// assert_eq!((timed.len(), timed[0].rounds.len()), (2, 3));
 /// # Ok::<(), benches::Error>(())
 /// ```
 pub fn time(case: &str, contenders: &mut [Contender], effort: Effort) -> Result<Vec<Timed>, Error> {
-    if effort.rounds == 0 {
-        return Err(Error::NoSamples);
-    }
     check_results(case, contenders)?;
 
     let laps: Vec<u64> =
         contenders.iter_mut().map(|contender| contender.calibrate(effort.round_ns)).collect();
-    let mut timed: Vec<Timed> = contenders
-        .iter_mut()
-        .map(|contender| Timed {
-            name: contender.name.clone(),
-            ns: Vec::with_capacity(effort.rounds),
-            allocations: allocations(contender),
-        })
-        .collect();
+    let allocations: Vec<f64> = contenders.iter_mut().map(allocations).collect();
+    let names: Vec<String> = contenders.iter().map(|contender| contender.name.clone()).collect();
 
-    for _ in 0..effort.rounds {
-        for ((contender, timed), &laps) in contenders.iter_mut().zip(&mut timed).zip(&laps) {
-            let operations = laps * contender.operations;
-            let ns = contender.runs_ns(laps).max(1) as f64 / operations as f64;
-            timed.ns.push(ns);
+    let mut timed = interleave(&names, effort.rounds, |index| {
+        let contender = &mut contenders[index];
+        let operations = laps[index] * contender.operations;
+        Ok(Round::new(contender.runs_ns(laps[index]).max(1) as f64 / operations as f64))
+    })?;
+    if cfg!(feature = "counted") {
+        for (timed, allocations) in timed.iter_mut().zip(allocations) {
+            timed.set_figure("allocations", allocations);
         }
     }
     Ok(timed)
@@ -304,11 +267,42 @@ pub fn time_anew(
             all = timed;
         } else {
             for (all, timed) in all.iter_mut().zip(timed) {
-                all.ns.extend(timed.ns);
+                all.rounds.extend(timed.rounds);
             }
         }
     }
     Ok(all)
+}
+
+/// Measures one round of a computation whose length is unknown, and returns its value too. If it
+/// takes less than 100 ms, the first call is a warm-up, and it is repeated for that long.
+///
+/// # Errors
+///
+/// The errors of `compute`.
+///
+/// ```
+/// let (value, round) = benches::repeat(|| Ok(6 * 7))?;
+/// assert!(value == 42 && round.figures["laps"] > 1.0);
+/// # Ok::<(), benches::Error>(())
+/// ```
+pub fn repeat<T>(mut compute: impl FnMut() -> Result<T, Error>) -> Result<(T, Round), Error> {
+    const DURATION_NS_MIN: u64 = 100_000_000;
+
+    let mut start = cpu_ns();
+    let value = compute()?;
+    let mut spent = cpu_ns().saturating_sub(start);
+    let mut laps = 1_u64;
+    if spent < DURATION_NS_MIN {
+        (laps, spent) = (0, 0);
+        start = cpu_ns();
+        while spent < DURATION_NS_MIN {
+            black_box(compute()?);
+            laps += 1;
+            spent = cpu_ns().saturating_sub(start);
+        }
+    }
+    Ok((value, Round::new(spent as f64 / laps as f64).with_figure("laps", laps as f64)))
 }
 
 fn check_results(case: &str, contenders: &mut [Contender]) -> Result<(), Error> {
@@ -328,7 +322,7 @@ fn check_results(case: &str, contenders: &mut [Contender]) -> Result<(), Error> 
 fn allocations(contender: &mut Contender) -> f64 {
     contender.lap.reset();
     let ((), usage) = measure(|| contender.lap.run());
-    if_counted(usage.allocations as f64 / contender.operations as f64)
+    usage.allocations as f64 / contender.operations as f64
 }
 
 #[cfg(test)]
@@ -342,6 +336,26 @@ mod tests {
         let effort = Effort { rounds: 1, round_ns: 1000 };
         let error = time("ones", &mut [fixed("us", 1), fixed("them", 2)], effort).unwrap_err();
         assert_eq!(error.to_string(), "them computes a different result in ones");
+    }
+
+    #[test]
+    fn five_sets_pool_their_rounds() {
+        let make = || vec![Contender::new("us", 1, (), |()| {}, |()| Vec::new())];
+        let timed = time_anew("nothing", make, Effort { rounds: 9, round_ns: 1000 }).unwrap();
+        assert_eq!(timed[0].rounds.len(), 15);
+        assert_eq!(timed[0].figure("allocations"), cfg!(feature = "counted").then_some(0.0));
+    }
+
+    #[test]
+    fn repetitions_exclude_the_warm_up() {
+        let mut calls = 0.0;
+        let count = || {
+            calls += 1.0;
+            Ok(calls)
+        };
+        let (first, round) = repeat(count).unwrap();
+        assert_eq!(first, 1.0);
+        assert_eq!(round.figures["laps"], calls - 1.0);
     }
 
     #[test]
