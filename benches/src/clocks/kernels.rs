@@ -40,7 +40,7 @@ pub fn print_table(options: Options) -> Result<(), Error> {
         return Ok(());
     }
     print_line("Vector clock merge by kernel: ns, and our time / that of memcpy\n")?;
-    print_line(&format_table(1, lines))
+    print_line(&format_table(1.., lines))
 }
 
 /// Forces the kernel of this name, and prints its measurements for [`print_table`]. No clock may

@@ -130,7 +130,7 @@ impl Messages {
         format!(
             "A clock in a message: {CLOCK} ns to encode, decode and merge it, by actors\n\n{}\n\n\
              Vec<u64> and HashMap are the peers. bincode uses varints unless it says fixed.",
-            format_table(1, lines),
+            format_table(1.., lines),
         )
     }
 

@@ -57,7 +57,7 @@ pub fn summary(curve: &Curve, receives: &Receives, messages: &Messages) -> Strin
          A loop: the faster of max and if. By dots: each entry is applied, with no clone.",
         processor(),
         Kernel::selected(),
-        format_table(1, [heading].into_iter().chain(groups)),
+        format_table(1.., [heading].into_iter().chain(groups)),
     )
 }
 

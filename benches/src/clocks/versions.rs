@@ -73,7 +73,7 @@ impl Versions {
         format!(
             "VersionVector merge: {CLOCK} time per merge, and the speedup over each peer\n\n{}\n\n\
              crdts dots: each entry is applied by reference, without a clone of the clock.",
-            format_table(1, lines),
+            format_table(1.., lines),
         )
     }
 

@@ -1,6 +1,7 @@
 //! Text tables, and the formats of their numbers.
 
 use std::collections::BTreeSet;
+use std::ops::RangeBounds;
 
 use comfy_table::{CellAlignment, Table, presets};
 
@@ -14,6 +15,7 @@ pub fn format_rows(rows: &[Row]) -> String {
         let cells = rows.iter().map(|row| cell(row).unwrap_or_default());
         Vec::from_iter([heading.to_owned()].into_iter().chain(cells))
     };
+    let is_used = |column: &Vec<String>| column[1..].iter().any(|cell| !cell.is_empty());
     let varies = |column: &Vec<String>| column.iter().skip(2).any(|cell| *cell != column[1]);
 
     let case = column("case", &|row| Some(row.case.clone()));
@@ -31,20 +33,26 @@ pub fn format_rows(rows: &[Row]) -> String {
     for name in BTreeSet::from_iter(rows.iter().flat_map(|row| row.figures.keys())) {
         columns.push(column(name, &|row| row.figures.get(name).copied().map(amount)));
     }
-    columns.push(column("result", &|row| row.failure.clone().or_else(|| row.result.clone())));
-    columns.retain(|column| column[1..].iter().any(|cell| !cell.is_empty()));
+    columns.retain(is_used);
+    let numbers = labels..columns.len();
+
+    let result = column("result", &|row| row.failure.clone().or_else(|| row.result.clone()));
+    columns.extend(Some(result).filter(is_used));
 
     let line = |index: usize| columns.iter().map(|column| column[index].clone()).collect();
-    format_table(labels, (0..=rows.len()).map(line))
+    format_table(numbers, (0..=rows.len()).map(line))
 }
 
-/// Aligns lines of cells: the first `labels` columns to the left, and the others to the right.
-pub(crate) fn format_table(labels: usize, lines: impl IntoIterator<Item = Vec<String>>) -> String {
+/// Aligns lines of cells: the columns of `numbers` to the right, and the others to the left.
+pub(crate) fn format_table(
+    numbers: impl RangeBounds<usize>,
+    lines: impl IntoIterator<Item = Vec<String>>,
+) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).add_rows(lines);
     for (index, column) in table.column_iter_mut().enumerate() {
         column.set_padding((if index == 0 { 0 } else { 2 }, 0));
-        if index >= labels {
+        if numbers.contains(&index) {
             column.set_cell_alignment(CellAlignment::Right);
         }
     }
@@ -110,7 +118,7 @@ mod tests {
 
         let table = format_rows(&Row::compare("merge", Some(64), &[ours, peer, slow]));
         let expected = [
-            "          CPU time    min..max  peer/ours    min..max  bytes   result",
+            "          CPU time    min..max  peer/ours    min..max  bytes  result",
             "ours       1.50 us  0.90..2.00                          6023",
             "peer 1.0   3.00 us  2.70..8.00      3.00x  2.00..4.00",
             "slow                                                          timeout",
