@@ -26,9 +26,6 @@ const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
 const STATE_EXAMPLES: [(&str, &str); 2] =
     [("store", "CONCORD_BENCH_STORE"), ("queue", "CONCORD_BENCH_QUEUE")];
 
-/// The benchmarks that show the project's targets only on request.
-const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
-
 /// The benchmarks that report allocations.
 const WITH_ALLOCATIONS: [&str; 5] = ["clocks", "crdt", "merge", "raft", "simulator"];
 
@@ -75,14 +72,11 @@ pub(crate) struct Args {
     /// Print one JSON object per result on standard output.
     #[arg(long)]
     json: bool,
-    /// Compare `merge` or `clocks` with the project's own targets.
-    #[arg(long)]
-    targets: bool,
     /// Count allocations and memory, which distorts the times.
     #[arg(long, conflicts_with = "against")]
     allocations: bool,
     /// Compare each row with this commit, in alternating rounds.
-    #[arg(long, value_name = "REV", requires = "name", conflicts_with = "targets")]
+    #[arg(long, value_name = "REV", requires = "name")]
     against: Option<String>,
     /// The number of rounds with `--against`.
     #[arg(long, value_name = "N", default_value_t = 5, requires = "against")]
@@ -197,7 +191,6 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args, allocator: Allocato
     command.args(allocator.cargo_flags()).args(["--bin", name, "--"]);
     command.args(args.quick.then_some("--quick"));
     command.args(args.json.then_some("--json"));
-    command.args((args.targets && WITH_TARGETS.contains(&name)).then_some("--targets"));
     command.args(&args.options);
     // Resolve relative paths against the caller's working directory.
     command.current_dir(".");

@@ -4,6 +4,7 @@
 //! A round runs both commits once, and gives one ratio for each result row. The order alternates
 //! between rounds, so that drift in the machine's speed favours neither commit.
 
+use std::collections::HashMap;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -20,24 +21,34 @@ use crate::{TaskResult, shell};
 const COMPARABLE: [&str; 7] =
     ["clocks", "consistency", "crdt", "merge", "raft", "serve", "simulator"];
 
-/// A field of a JSON row that measures speed.
+/// A quantity that measures speed.
 struct Metric {
-    pointer: &'static str,
+    /// The fields that can hold it, each with the factor to `unit`. The first is today's, and the
+    /// others are those of commits before 0.2.0.
+    fields: &'static [(&'static str, f64)],
     unit: &'static str,
     is_rate: bool,
 }
 
-const METRICS: [Metric; 5] = [
-    Metric { pointer: "/ns", unit: NANOSECONDS, is_rate: false },
-    Metric { pointer: "/cost/cpu_ns", unit: NANOSECONDS, is_rate: false },
-    Metric { pointer: "/cpu_us", unit: "CPU us", is_rate: false },
-    Metric { pointer: "/cpu_s", unit: SECONDS, is_rate: false },
-    Metric { pointer: "/operations_per_second", unit: "per s", is_rate: true },
+const METRICS: [Metric; 2] = [
+    Metric {
+        fields: &[
+            ("/ns/median", 1.0),
+            ("/ns", 1.0),
+            ("/cost/cpu_ns", 1.0),
+            ("/cpu_us", 1e3),
+            ("/cpu_s", 1e9),
+        ],
+        // The benchmarks have a CPU clock only on Unix.
+        unit: if cfg!(unix) { "CPU ns" } else { "wall ns" },
+        is_rate: false,
+    },
+    Metric {
+        fields: &[("/figures/throughput", 1.0), ("/operations_per_second", 1.0)],
+        unit: "per s",
+        is_rate: true,
+    },
 ];
-
-// The benchmarks have a CPU clock only on Unix.
-const NANOSECONDS: &str = if cfg!(unix) { "CPU ns" } else { "wall ns" };
-const SECONDS: &str = if cfg!(unix) { "CPU s" } else { "wall s" };
 
 /// One measurement of one run.
 struct Measurement {
@@ -130,23 +141,29 @@ fn measure(mut command: Command) -> Result<Vec<Measurement>, String> {
     Ok(measurements(&String::from_utf8_lossy(&output.stdout)))
 }
 
-/// Parses the JSON lines of a run. A row appears once per competitor, or once per sample.
+/// Parses our rows among the JSON lines of a run. Before 0.2.0, a row may appear several times.
 fn measurements(output: &str) -> Vec<Measurement> {
     let mut measurements = Vec::new();
+    let mut first_contenders = HashMap::new();
     for object in output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
         let Some(case) = object["case"].as_str() else { continue };
         let mut row = case.to_owned();
-        // In rows with `ns`, the field `n` is the size of the case. In others, it is the sample
-        // count.
-        if object.get("ns").is_some() {
-            row += &format!(", n={}", object["n"]);
+        // Before 0.2.0, `n` was the size in rows with `ns`, and the sample count in others.
+        let size = object.get("size").or_else(|| object.get("ns").and(object.get("n")));
+        if let Some(size) = size.and_then(Value::as_u64) {
+            row += &format!(", n={size}");
         }
-        if let Some(contender) = object["contender"].as_str() {
-            row += &format!(": {contender}");
+
+        // The first contender of a case is ours.
+        let contender = &object["contender"];
+        if first_contenders.entry(row.clone()).or_insert_with(|| contender.clone()) != contender {
+            continue;
         }
 
         for metric in &METRICS {
-            let value = object.pointer(metric.pointer).and_then(Value::as_f64);
+            let read =
+                |&(field, factor): &(&str, f64)| Some(object.pointer(field)?.as_f64()? * factor);
+            let value = metric.fields.iter().find_map(read);
             if let Some(value) = value.filter(|value| *value > 0.0) {
                 measurements.push(Measurement { row: row.clone(), metric, value });
             }
@@ -177,7 +194,7 @@ fn compare(rounds: &[Round]) -> (Vec<Comparison>, Vec<&str>) {
 
 impl Measurement {
     fn is_same_series(&self, other: &Self) -> bool {
-        self.row == other.row && self.metric.pointer == other.metric.pointer
+        self.row == other.row && self.metric.unit == other.metric.unit
     }
 }
 
@@ -258,11 +275,22 @@ mod tests {
     #[test]
     fn lower_time_and_higher_rate_are_speedups() {
         let before = r#"{"case":"put","contender":"a","cpu_us":8,"operations_per_second":100}"#;
-        let now = r#"{"case":"put","contender":"a","cpu_us":4,"operations_per_second":300}"#;
+        let now = r#"{"case":"put","ns":{"median":4000},"figures":{"throughput":300}}"#;
         let (rows, _) = compare(&[round(before, now)]);
 
         let ratios: Vec<_> = rows.iter().map(|row| (row.row.as_str(), row.ratio)).collect();
-        assert_eq!(ratios, [("put: a", 2.0), ("put: a", 3.0)]);
+        assert_eq!(ratios, [("put", 2.0), ("put", 3.0)]);
+    }
+
+    #[test]
+    fn only_our_row_of_a_case_is_compared() {
+        let before = r#"{"case":"merge","n":3,"ns":6,"peer":"b","peer_ns":50}"#;
+        let now = r#"{"case":"merge","size":3,"contender":"a","ns":{"median":3}}
+                     {"case":"merge","size":3,"contender":"b","ns":{"median":50}}"#;
+        let (rows, _) = compare(&[round(before, now)]);
+
+        let ratios: Vec<_> = rows.iter().map(|row| (row.row.as_str(), row.ratio)).collect();
+        assert_eq!(ratios, [("merge, n=3", 2.0)]);
     }
 
     #[test]

@@ -11,9 +11,6 @@ use crate::{TaskResult, shell};
 /// The environment variable that keeps a benchmark from drawing its plot.
 const NO_PLOT: &str = "CONCORD_BENCH_NO_PLOT";
 
-/// The fields of a row that describe its target.
-const TARGET_FIELDS: [&str; 3] = ["bar", "met", "figure"];
-
 /// Runs both builds, and prints each timed row with its counts. The timed run comes last, so that
 /// its rows appear as they are measured.
 pub(super) fn print_rows(timed: Command, mut counted: Command) -> TaskResult {
@@ -41,7 +38,7 @@ fn report_rows(
             return report(line);
         };
         match counts.next().filter(|counts| counts["case"] == row["case"]) {
-            Some(counts) => add_counts(&mut row, counts),
+            Some(counts) => add_counts(&mut row, &counts),
             None => has_all_counts = false,
         }
         report(&row.to_string())
@@ -58,24 +55,13 @@ fn rows_of(output: &str) -> Option<Vec<Value>> {
     output.lines().map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-/// A target for allocations has no peer. Any other depends on the times, even in its choice of the
-/// fastest peer, so it must not come from the counting run.
-fn add_counts(row: &mut Value, mut counts: Value) {
-    if !row["peer"].is_null()
-        && let Some(fields) = counts.as_object_mut()
-    {
-        fields.retain(|name, _| !TARGET_FIELDS.contains(&name.as_str()));
-    }
-    fill_nulls(row, &counts);
-}
-
-fn fill_nulls(value: &mut Value, source: &Value) {
-    match value {
-        Value::Null => value.clone_from(source),
-        Value::Object(fields) => {
-            fields.iter_mut().for_each(|(name, it)| fill_nulls(it, &source[name]))
+/// Adds the figures that only the counting run has.
+fn add_counts(row: &mut Value, counts: &Value) {
+    let figures = row.get_mut("figures").and_then(Value::as_object_mut);
+    if let Some((figures, counts)) = figures.zip(counts["figures"].as_object()) {
+        for (name, count) in counts {
+            figures.entry(name).or_insert_with(|| count.clone());
         }
-        _ => {}
     }
 }
 
@@ -87,20 +73,9 @@ mod tests {
 
     #[test]
     fn counts_are_added_and_times_stay() {
-        let mut row = json!({"ns": 1, "bar": null, "cost": {"cpu_ns": 1, "bytes": null}});
-        fill_nulls(&mut row, &json!({"ns": 2, "bar": null, "cost": {"cpu_ns": 2, "bytes": 8}}));
-        assert_eq!(row, json!({"ns": 1, "bar": null, "cost": {"cpu_ns": 1, "bytes": 8}}));
-    }
-
-    #[test]
-    fn only_targets_without_a_peer_are_added() {
-        for (peer, added) in [(json!(null), json!(true)), (json!("vclock"), json!(null))] {
-            for field in ["bar", "met", "figure"] {
-                let mut row = json!({"peer": peer, field: null, "allocations": null});
-                add_counts(&mut row, json!({"peer": peer, field: true, "allocations": 0}));
-                assert_eq!(row, json!({"peer": peer, field: added, "allocations": 0}));
-            }
-        }
+        let mut row = json!({"ns": 1, "figures": {"rate": 9}});
+        add_counts(&mut row, &json!({"ns": 2, "figures": {"rate": 4, "allocations": 8}}));
+        assert_eq!(row, json!({"ns": 1, "figures": {"rate": 9, "allocations": 8}}));
     }
 
     #[cfg(unix)]
@@ -131,22 +106,22 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn interrupted_run_keeps_complete_rows() {
-        let timed = script(r#"echo '{"bytes":null,"ns":1}'; exit 130"#);
-        let counted = script(r#"echo '{"bytes":8,"ns":2}'; echo '{"bytes":9,"ns":3}'"#);
+        let timed = script(r#"echo '{"figures":{},"ns":1}'; exit 130"#);
+        let counted = script(r#"echo '{"figures":{"bytes":8},"ns":2}'; echo '{"ns":3}'"#);
 
         let mut rows = Vec::new();
         assert_eq!(report_rows(timed, counted, collect_into(&mut rows)), Ok(false));
-        assert_eq!(rows, [r#"{"bytes":8,"ns":1}"#]);
+        assert_eq!(rows, [r#"{"figures":{"bytes":8},"ns":1}"#]);
     }
 
     #[cfg(unix)]
     #[test]
     fn counts_of_another_case_are_rejected() {
-        let timed = script(r#"echo '{"bytes":null,"case":"a"}'"#);
-        let counted = script(r#"echo '{"bytes":8,"case":"b"}'"#);
+        let timed = script(r#"echo '{"case":"a","figures":{}}'"#);
+        let counted = script(r#"echo '{"case":"b","figures":{"bytes":8}}'"#);
 
         let mut rows = Vec::new();
         assert!(report_rows(timed, counted, collect_into(&mut rows)).is_err());
-        assert_eq!(rows, [r#"{"bytes":null,"case":"a"}"#]);
+        assert_eq!(rows, [r#"{"case":"a","figures":{}}"#]);
     }
 }
