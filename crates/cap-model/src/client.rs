@@ -205,7 +205,7 @@ impl Client {
                     operation,
                     client: self.home,
                     reach: self.reach,
-                    asked: targets.into_iter().map(|target| target.asked).collect(),
+                    attempts: targets.into_iter().map(|target| target.asked).collect(),
                     from,
                     waited_ns,
                     is_quiescent,

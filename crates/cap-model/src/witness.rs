@@ -1,7 +1,8 @@
 //! Witnesses: self-contained evidence of unavailability or of a linearizability violation.
 
 use alloc::boxed::Box;
-use alloc::string::String;
+use alloc::format;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt::{self, Debug};
 
@@ -52,7 +53,7 @@ pub struct Unanswered {
     /// The nodes that the client could reach.
     pub reach: Side,
     /// The outcome at each of these nodes, in the order in which the client tried them.
-    pub asked: Vec<NodeAttempts>,
+    pub attempts: Vec<NodeAttempts>,
     /// The time of the client's first request.
     pub from: Time,
     /// The time that the client waited: `Settings::horizon_ns`, or less if no response could
@@ -204,33 +205,49 @@ impl fmt::Display for NodeAttempts {
     }
 }
 
+impl Unanswered {
+    /// The text of `Display`, with another name for the operation, such as
+    /// [the subject's](crate::Subject::operation_name).
+    #[must_use]
+    pub fn describe(&self, operation: impl fmt::Display) -> String {
+        let Self { client, reach, .. } = self;
+        let attempts: Vec<String> = self.attempts.iter().map(ToString::to_string).collect();
+        let end = if self.is_quiescent {
+            "the cluster is quiescent, so no response can arrive".to_string()
+        } else {
+            format!("no response within {} ms", self.waited_ns / 1_000_000)
+        };
+        format!(
+            "{operation} by the client of {client} within {reach}: {}; {end}",
+            attempts.join(", ")
+        )
+    }
+}
+
 impl fmt::Display for Unanswered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} by the client of {} within {}: ", self.operation, self.client, self.reach)?;
-        for (index, asked) in self.asked.iter().enumerate() {
-            let comma = if index > 0 { ", " } else { "" };
-            write!(f, "{comma}{asked}")?;
-        }
-        if self.is_quiescent {
-            f.write_str("; the cluster is quiescent, so no response can arrive")
-        } else {
-            write!(f, "; no response within {} ms", self.waited_ns / 1_000_000)
-        }
+        f.write_str(&self.describe(self.operation))
+    }
+}
+
+impl<O> Answered<O> {
+    /// The text of `Display`, with another name for the operation, such as
+    /// [the subject's](crate::Subject::operation_name), and another notation for its output.
+    #[must_use]
+    pub fn describe(&self, operation: impl fmt::Display, output: impl fmt::Display) -> String {
+        format!(
+            "{operation} by the client of {}, sent at {}, completed by {} at {}: {output}",
+            self.client,
+            Milliseconds(self.from),
+            self.node,
+            Milliseconds(self.at),
+        )
     }
 }
 
 impl<O: Debug> fmt::Display for Answered<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} by the client of {}, sent at {}, completed by {} at {}: {:?}",
-            self.operation,
-            self.client,
-            Milliseconds(self.from),
-            self.node,
-            Milliseconds(self.at),
-            self.output
-        )
+        f.write_str(&self.describe(self.operation, format_args!("{:?}", self.output)))
     }
 }
 

@@ -277,8 +277,8 @@ fn silent_process_is_provably_unavailable() {
     assert_eq!(witnesses.len(), 4);
     for witness in witnesses {
         assert!(witness.is_quiescent);
-        assert!(witness.asked.iter().all(|asked| asked.times == 1));
-        assert!(witness.asked.iter().all(|asked| asked.outcome == Outcome::Silent));
+        assert!(witness.attempts.iter().all(|node| node.times == 1));
+        assert!(witness.attempts.iter().all(|node| node.outcome == Outcome::Silent));
     }
 }
 
@@ -286,11 +286,11 @@ fn silent_process_is_provably_unavailable() {
 fn witness_distinguishes_rejection_from_silence() {
     let witnesses = unavailability_witnesses(Behaviour::Rejects);
     // In case 0, the client reaches only the isolated node. In case 2, it tries both other nodes.
-    assert_eq!(witnesses[0].asked.len(), 1);
-    assert_eq!(witnesses[2].asked.len(), 2);
+    assert_eq!(witnesses[0].attempts.len(), 1);
+    assert_eq!(witnesses[2].attempts.len(), 2);
     for witness in &witnesses {
         let refused = Outcome::Refused("no".to_string());
-        assert!(witness.asked.iter().all(|asked| asked.outcome == refused));
+        assert!(witness.attempts.iter().all(|node| node.outcome == refused));
         assert!(!witness.is_quiescent, "a rejection does not prove unavailability");
         assert_eq!(witness.waited_ns, short_settings().horizon_ns);
     }
@@ -304,7 +304,7 @@ fn witness_distinguishes_rejection_from_silence() {
 #[test]
 fn unknown_outcome_counts_as_unavailable() {
     for witness in unavailability_witnesses(Behaviour::UnknownOutcome) {
-        let outcome = &witness.asked[0].outcome;
+        let outcome = &witness.attempts[0].outcome;
         assert_eq!(*outcome, Outcome::Unknown("perhaps".to_string()));
         assert!(!witness.is_quiescent);
     }

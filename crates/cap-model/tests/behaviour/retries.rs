@@ -142,7 +142,7 @@ fn rejection_does_not_prove_unavailability() {
     let unanswered = unanswered(&subject, isolated());
     assert!(!unanswered.is_quiescent, "{unanswered}");
     assert_eq!(unanswered.waited_ns, Settings::default().horizon_ns);
-    assert_eq!(unanswered.asked[0].outcome, Outcome::Refused("not yet".to_owned()));
+    assert_eq!(unanswered.attempts[0].outcome, Outcome::Refused("not yet".to_owned()));
 
     // The cluster is quiescent, but a later request succeeds.
     let mut harness = Harness::steady(&subject, &Settings::default()).unwrap();
@@ -172,7 +172,7 @@ fn proof_requires_all_contacted_nodes_silent() {
     let side = Side::of([NodeId(0), NodeId(1)]).unwrap();
     let timeout = unanswered(&subject, side);
     assert!(!timeout.is_quiescent, "{timeout}");
-    let outcomes: Vec<&Outcome> = timeout.asked.iter().map(|asked| &asked.outcome).collect();
+    let outcomes: Vec<&Outcome> = timeout.attempts.iter().map(|node| &node.outcome).collect();
     let refused = Outcome::Refused("not yet".to_owned());
     assert_eq!(outcomes, [&Outcome::Silent, &refused]);
 
@@ -180,13 +180,13 @@ fn proof_requires_all_contacted_nodes_silent() {
     subject.silent = side;
     let proof = unanswered(&subject, side);
     assert!(proof.is_quiescent, "{proof}");
-    assert!(proof.asked.iter().all(|asked| asked.times == 1));
+    assert!(proof.attempts.iter().all(|node| node.times == 1));
 
     // A client that may not retry waits for the only node that it contacted.
     subject.is_repeatable = false;
     let proof = unanswered(&subject, side);
     assert!(proof.is_quiescent, "{proof}");
-    let times: Vec<u32> = proof.asked.iter().map(|asked| asked.times).collect();
+    let times: Vec<u32> = proof.attempts.iter().map(|node| node.times).collect();
     assert_eq!(times, [1, 0]);
 }
 

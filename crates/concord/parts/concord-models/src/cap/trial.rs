@@ -1,6 +1,6 @@
 //! Parallel execution of all partition experiments on one protocol.
 
-use cap_model::evidence::{Control, Finding, Refutation};
+use cap_model::evidence::{Answered, Control, Finding, Refutation};
 use cap_model::measure::Measurement;
 use cap_model::{Adversary, CapError, Operation, Settings, Shape, Side, Subject, Witness, splits};
 use rayon::prelude::*;
@@ -8,7 +8,7 @@ use rayon::prelude::*;
 use super::protocol::Protocol;
 use super::results::{CaseRow, CellRow, ControlRow, Found, Results, TrialRow};
 use super::shapes::{self, Family};
-use super::subjects::{AnyObject, AnySubject};
+use super::subjects::{AnyObject, AnyOutput, AnySubject};
 use crate::error::TestbedError;
 
 /// A unit of parallel work.
@@ -125,8 +125,8 @@ fn measurement(
     let trial = |trial: &cap_model::measure::Trial<_>| TrialRow {
         shape: shape.clone(),
         text: match &trial.result {
-            Ok(answered) => format_operation(subject, answered.operation, answered),
-            Err(failure) => format_operation(subject, failure.operation, failure),
+            Ok(answered) => format_response(subject, answered),
+            Err(failure) => failure.describe(subject.operation_name(failure.operation)),
         },
     };
 
@@ -136,8 +136,8 @@ fn measurement(
         let text = format!(
             "{}: {}; then {}",
             pair.consistency,
-            format_operation(subject, Operation::Update, &splice.update),
-            format_operation(subject, Operation::Observe, &splice.observe),
+            format_response(subject, &splice.update),
+            format_response(subject, &splice.observe),
         );
         let shape = shape.clone();
         Some(TrialRow { shape, text })
@@ -155,36 +155,32 @@ fn found(subject: &AnySubject, finding: &Finding<AnyObject>) -> Found {
         Finding::Witness(Witness::Unavailable(failure)) => Found::Unavailable {
             operation: failure.operation,
             is_proof: failure.is_quiescent,
-            text: format!("unavailable: {}", format_operation(subject, failure.operation, failure)),
+            text: format!(
+                "unavailable: {}",
+                failure.describe(subject.operation_name(failure.operation))
+            ),
         },
         Finding::Witness(Witness::NotLinearizable(splice)) => Found::NotLinearizable {
             text: format!(
                 "not linearizable: {}; then {}; to that side, this is indistinguishable from a run without the {}",
-                format_operation(subject, Operation::Update, &splice.update),
-                format_operation(subject, Operation::Observe, &splice.observe),
+                format_response(subject, &splice.update),
+                format_response(subject, &splice.observe),
                 subject.operation_name(Operation::Update),
             ),
         },
         Finding::Clear { update, observe } => Found::Nothing {
             text: format!(
                 "linearizable: {}; then {}",
-                format_operation(subject, Operation::Update, update),
-                format_operation(subject, Operation::Observe, observe),
+                format_response(subject, update),
+                format_response(subject, observe),
             ),
         },
         Finding::Inconclusive(error) => Found::Unknown { text: format!("no verdict: {error}") },
     }
 }
 
-/// The text of an operation, with the protocol's name for it.
-fn format_operation(
-    subject: &AnySubject,
-    operation: Operation,
-    text: &impl std::fmt::Display,
-) -> String {
-    let text = text.to_string();
-    match text.strip_prefix(&operation.to_string()) {
-        Some(rest) => format!("{}{rest}", subject.operation_name(operation)),
-        None => text,
-    }
+/// The text of a response, with the protocol's name for its operation.
+fn format_response(subject: &AnySubject, response: &Answered<AnyOutput>) -> String {
+    let operation = subject.operation_name(response.operation);
+    response.describe(operation, format_args!("{:?}", response.output))
 }

@@ -27,7 +27,7 @@ impl Describer<'_> {
         }
 
         if let Some(failure) = &claim.partition.unanswered {
-            let failure = format_operation(subject, failure.operation, failure);
+            let failure = failure.describe(subject.operation_name(failure.operation));
             parts.push(format!("{answered} of {total} clients answered: {failure}"));
         } else {
             parts.push(format!("all {total} clients answered"));
@@ -102,7 +102,7 @@ impl Describer<'_> {
         if let Some(failure) = trials.find_map(|trial| trial.result.as_ref().err())
             && !is_complete
         {
-            parts.push(format_operation(subject, failure.operation, failure));
+            parts.push(failure.describe(subject.operation_name(failure.operation)));
         }
 
         let at = |pair: &cap_model::measure::Pair<AnyObject>| match cell.operation {
@@ -124,29 +124,14 @@ impl Describer<'_> {
     }
 }
 
-/// The text of an operation, with the protocol's name for it.
-fn format_operation(
-    subject: &AnySubject,
-    operation: Operation,
-    text: &impl std::fmt::Display,
-) -> String {
-    let text = text.to_string();
-    match text.strip_prefix(&operation.to_string()) {
-        Some(rest) => format!("{}{rest}", subject.operation_name(operation)),
-        None => text,
-    }
-}
-
 /// Formats a response in the checkers' notation, such as `ok null`.
 fn format_response(subject: &AnySubject, response: &Answered<AnyOutput>) -> String {
-    let text = format_operation(subject, response.operation, response);
     let input = subject.input(response.operation);
-    let debug = format!("{:?}", response.output);
-    let written = subject.model().to_notation(&input, &response.output);
-    match (text.strip_suffix(&debug), written) {
-        (Some(prefix), Some((kind, value))) => format!("{prefix}{} {value}", kind.name()),
-        _ => text,
-    }
+    let output = match subject.model().to_notation(&input, &response.output) {
+        Some((kind, value)) => format!("{} {value}", kind.name()),
+        None => format!("{:?}", response.output),
+    };
+    response.describe(subject.operation_name(response.operation), output)
 }
 
 #[cfg(test)]
