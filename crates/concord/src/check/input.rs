@@ -120,22 +120,36 @@ impl OpenedFile {
 /// Whether the file begins with an operation of a history. Its format alone does not show that: a
 /// server's log may be JSON Lines too.
 pub(super) fn is_history(path: &Path, format: Option<Format>) -> bool {
-    let Ok(OpenedFile { mut head, .. }) = OpenedFile::new(path) else {
+    let Ok(OpenedFile { head, .. }) = OpenedFile::new(path) else {
         return false;
     };
 
-    // A history with the wrong line breaks is an error of the check, and must not be skipped.
-    if has_bare_return(&head) {
-        head.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
-    }
-    let Some(format) = format.or_else(|| Format::detect(&head)) else {
+    // A history that cannot be read as it was saved must get its error, and not be skipped.
+    begins_with_operation(&head, format) || begins_with_operation(&without_noise(&head), format)
+}
+
+/// The ASCII text in any encoding, with line feeds for carriage returns, and without leading lines
+/// of punctuation, such as comments.
+fn without_noise(head: &[u8]) -> Vec<u8> {
+    let bytes = head.iter().filter(|byte| byte.is_ascii() && **byte != 0);
+    let text: Vec<u8> = bytes.map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect();
+
+    let is_noise = |line: &&[u8]| {
+        let first = line.trim_ascii_start().first();
+        first.is_none_or(|first| first.is_ascii_punctuation() && !b"{[(".contains(first))
+    };
+    text.split_inclusive(|byte| *byte == b'\n').skip_while(is_noise).flatten().copied().collect()
+}
+
+fn begins_with_operation(head: &[u8], format: Option<Format>) -> bool {
+    let Some(format) = format.or_else(|| Format::detect(head)) else {
         return false;
     };
 
     // An error after the first operation is left to the check, which reports it.
     let mut reader = RecordedReader::new(format);
     let empty_bytes = reader.bytes();
-    let _ = reader.feed(&head).and_then(|()| reader.feed(b"\n"));
+    let _ = reader.feed(head).and_then(|()| reader.feed(b"\n"));
     reader.bytes() > empty_bytes || reader.finish().is_ok_and(|all| counts(&all).0 > 0)
 }
 

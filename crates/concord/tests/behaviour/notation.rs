@@ -229,6 +229,30 @@ fn bare_carriage_returns_are_rejected() {
     }
 }
 
+/// Only in a subdirectory are other files skipped.
+#[test]
+fn unreadable_history_in_directory_is_an_error() {
+    let check_beside_history = |bytes: Vec<u8>| {
+        let dir = temp_dir("reading-unreadable");
+        std::fs::create_dir_all(dir.join("sub")).expect("a test directory");
+        std::fs::write(dir.join("good.jsonl"), JSON).expect("a test file");
+        std::fs::write(dir.join("sub/h.txt"), bytes).expect("a test file");
+        concord(&dir, &["check", "."])
+    };
+
+    let without_mark = utf16(JSON, u16::to_le_bytes);
+    let with_comment = format!("// exported\n{JSON}").into_bytes();
+    let with_returns = JSON.replace('\n', "\r").into_bytes();
+    for bytes in [without_mark, with_comment, with_returns] {
+        let output = check_beside_history(bytes);
+        let is_located = output.err.contains("h.txt") && output.err.contains("line 1");
+        assert!(output.code == 2 && is_located, "{output:?}");
+    }
+
+    let output = check_beside_history(b"# Notes\n\nThe second run.\n".to_vec());
+    assert!(output.code == 0 && output.err.contains("not a history"), "{output:?}");
+}
+
 #[test]
 fn clients_may_have_names() {
     let named = JSON.replace("\"process\":0", "\"client\":\"ann\"");
