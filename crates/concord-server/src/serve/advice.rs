@@ -299,16 +299,14 @@ impl Serve {
             "concord" => String::new(),
             name => format!(" --cluster {name}"),
         };
-        let has_default_ports = own.ports() == member::ports(own.ports().0);
-        let mut address = if has_default_ports { own.client().to_owned() } else { own.to_string() };
-        address.extend(self.listen.iter().map(|listen| format!(" --listen {listen}")));
+        let addresses = address_options(own, self.advertise.is_some(), self.listen.as_deref());
         let data = self.data.display().to_string();
 
         let program = program::name();
         let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
         let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
-            "{program} serve --join {server} --advertise {address} --data {new}{cluster}{id}{password}{tls}"
+            "{program} serve --join {server} {addresses} --data {new}{cluster}{id}{password}{tls}"
         );
 
         let substitutions = [
@@ -352,11 +350,33 @@ pub(super) fn with_steps(warning: &Warning, data: &Path) -> String {
     }
 }
 
+/// The options that give a joining node the addresses of this one.
+fn address_options(own: &Endpoint, has_advertise: bool, listen: Option<&str>) -> String {
+    let has_default_ports = own.ports() == member::ports(own.ports().0);
+    let address = if has_default_ports { own.client().to_owned() } else { own.to_string() };
+    match listen {
+        Some(listen) => format!("--advertise {address} --listen {listen}"),
+        None if has_advertise => format!("--advertise {address}"),
+        // A node advertises the address on which it listens. With `--advertise`, it would also
+        // begin to show host names to clients.
+        None => format!("--listen {address}"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
 
     use super::*;
+
+    #[test]
+    fn replacement_advertises_only_if_it_must() {
+        let own = member::parse("1=db1:6379").ok().unwrap();
+        assert_eq!(address_options(&own, false, None), "--listen db1:6379");
+        assert_eq!(address_options(&own, true, None), "--advertise db1:6379");
+        let both = "--advertise db1:6379 --listen 0.0.0.0";
+        assert_eq!(address_options(&own, false, Some("0.0.0.0")), both);
+    }
 
     #[test]
     fn unknown_peer_falls_back_to_reachable_member() {

@@ -43,16 +43,7 @@ fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput>
 
     let mut args = Vec::new();
     for (key, value) in table.get_ref() {
-        let key = match key.get_ref().as_ref() {
-            // A data directory of an earlier release can store `advertise` under this name.
-            "address" if file.ends_with("node.toml") => {
-                if table.get_ref().contains_key("advertise") {
-                    continue;
-                }
-                "advertise"
-            }
-            key => key,
-        };
+        let key = key.get_ref();
         if key == "config" {
             return Err(file_error("a configuration file cannot contain `config`".into()));
         }
@@ -102,24 +93,4 @@ fn command_line(command: &clap::Command) -> Vec<OsString> {
         }
     }
     kept
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn address_in_stored_options_is_advertised() {
-        let data = tempfile::tempdir().unwrap();
-        let arguments_of = |name: &str, text: &str| {
-            let file = data.path().join(name);
-            std::fs::write(&file, text).unwrap();
-            arguments(&file, &[]).ok().unwrap()
-        };
-
-        assert_eq!(arguments_of("node.toml", "address = 'db:1'"), ["--advertise=db:1"]);
-        let both = "advertise = 'new:1'\naddress = 'old:1'";
-        assert_eq!(arguments_of("node.toml", both), ["--advertise=new:1"]);
-        assert_eq!(arguments_of("options.toml", "address = 'db:1'"), ["--address=db:1"]);
-    }
 }
