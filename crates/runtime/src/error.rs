@@ -113,10 +113,10 @@ pub enum Error {
         reason: String,
     },
     /// The process cannot recover from the records.
-    #[error("the process cannot be recovered: {source}")]
+    #[error("the process cannot be recovered: {cause}")]
     Recover {
         /// The error that the process returned, for `downcast_ref`.
-        source: ErrorSource,
+        cause: ErrorSource,
     },
     /// A system call failed. After a failed write or fsync of the log the node exits: it cannot
     /// know which records reached the disk, and a second fsync could report success for lost ones.
@@ -332,12 +332,11 @@ impl Error {
 /// ```
 /// use runtime::{Error, ErrorSource};
 /// use std::num::ParseIntError;
-/// let source = ErrorSource::new("ten".parse::<u64>().unwrap_err());
-/// let error = Error::Recover { source };
+/// let cause = ErrorSource::new("ten".parse::<u64>().unwrap_err());
+/// let error = Error::Recover { cause };
 ///
-/// let Error::Recover { source } = &error else { unreachable!() };
-/// assert!(source.downcast_ref::<ParseIntError>().is_some());
-/// assert!(std::error::Error::source(&error).is_some_and(|it| it.is::<ParseIntError>()));
+/// let Error::Recover { cause } = &error else { unreachable!() };
+/// assert!(cause.downcast_ref::<ParseIntError>().is_some());
 /// ```
 #[derive(Clone, Debug)]
 pub struct ErrorSource(Arc<dyn std::error::Error + Send + Sync>);

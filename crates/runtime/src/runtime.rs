@@ -581,7 +581,7 @@ where
     let stream = verified.stream();
     let replay = || {
         let recovered = stream.read(|records| P::recover_from(protocol, records))?;
-        recovered.map_err(|error| Error::Recover { source: ErrorSource::new(error) })
+        recovered.map_err(|error| Error::Recover { cause: ErrorSource::new(error) })
     };
 
     let loss = find_log_loss(directory, config.node, verified.newest())?;

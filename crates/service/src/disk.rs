@@ -15,7 +15,7 @@ pub type DiskError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A replicated service whose state stays in an embedded database, and may be larger than memory.
 /// Run it as `Node<OnDisk<YourService>>`. The [guide](crate::docs::disk) explains the life cycle,
-/// and `service-examples/examples/store` implements the trait on redb.
+/// and `parts/service-examples/examples/store` implements the trait on redb.
 ///
 /// [`apply`](Self::apply), [`on_timer`](Self::on_timer) and [`load`](Self::load) write to an open
 /// transaction, and see its earlier writes. Only [`commit`](Self::commit) ends it. Queries and

@@ -179,7 +179,7 @@ impl Failure {
                 Self::Version { in_force: needed, supported: known }
             }
             runtime::Error::Panicked { reason } => Self::Panicked { index, message: reason },
-            runtime::Error::Recover { ref source } => match source.downcast_ref() {
+            runtime::Error::Recover { ref cause } => match cause.downcast_ref() {
                 Some(Unrecoverable::State(Halt::Database(cause))) => Self::Database(cause.clone()),
                 Some(Unrecoverable::Restore(cause)) => Self::Restore(cause.clone()),
                 _ => Self::Runtime(error),
@@ -258,7 +258,7 @@ mod tests {
 
     #[test]
     fn recovery_error_is_classified_by_type_not_by_text() {
-        let failure = |source| Failure::of_runtime(runtime::Error::Recover { source }, None);
+        let failure = |cause| Failure::of_runtime(runtime::Error::Recover { cause }, None);
 
         let database = Unrecoverable::State(Halt::Database("bad sector".into()));
         assert_eq!(failure(ErrorSource::new(database)), Failure::Database("bad sector".into()));

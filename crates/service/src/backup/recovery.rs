@@ -122,7 +122,7 @@ pub(crate) fn recover(
 }
 
 fn unusable(error: impl std::error::Error + Send + Sync + 'static) -> Failure {
-    Failure::Runtime(runtime::Error::Recover { source: runtime::ErrorSource::new(error) })
+    Failure::Runtime(runtime::Error::Recover { cause: runtime::ErrorSource::new(error) })
 }
 
 /// Brings the machine to the end of the log, and returns its position.

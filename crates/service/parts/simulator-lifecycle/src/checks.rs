@@ -477,8 +477,8 @@ impl Environment {
             }
             None => false,
         };
-        let source = ErrorSource::new(Failure { reason: reason.to_owned(), cause });
-        self.machine_mut(host).exit = Some(Error::Recover { source });
+        let cause = ErrorSource::new(Failure { reason: reason.to_owned(), cause });
+        self.machine_mut(host).exit = Some(Error::Recover { cause });
         if self.is_checked(host) && !has_cause {
             self.violate("exit", detail);
         } else {

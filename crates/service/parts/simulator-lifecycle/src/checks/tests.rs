@@ -253,7 +253,7 @@ fn wrong_list_is_judged_when_the_report_is_sent() {
 
 #[test]
 fn recovery_clears_only_a_failure_to_start() {
-    let failure = Error::Recover { source: ErrorSource::new("no database") };
+    let failure = Error::Recover { cause: ErrorSource::new("no database") };
     let conflict = Error::Stranger { node: NodeId(1), peer: NodeId(2) };
     for (exit, remains) in [(failure, false), (conflict, true)] {
         let mut env = reused_address();

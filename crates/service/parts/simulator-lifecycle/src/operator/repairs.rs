@@ -123,8 +123,8 @@ impl OperatorContext<'_, '_> {
             && self.has_waited(DISPUTED_FOR);
 
         let cause = match &machine.exit {
-            Some(Error::Recover { source }) => {
-                source.downcast_ref().and_then(|it: &Failure| it.cause)
+            Some(Error::Recover { cause }) => {
+                cause.downcast_ref().and_then(|it: &Failure| it.cause)
             }
             _ => None,
         };
