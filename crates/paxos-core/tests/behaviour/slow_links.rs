@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use paxos_core::{Config, Message, Paxos, Phase, Request, Value};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
@@ -17,7 +17,7 @@ const VALUE_BYTES: usize = 1_000_000;
 const SLOW: Shape = Shape::new(Sharing::Separate, 5);
 const FAST: Shape = Shape::new(Sharing::Separate, 10_000);
 
-type Net = Links<Paxos<Large>>;
+type Net = Network<Paxos<Large>>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Large(NodeId);
@@ -43,7 +43,7 @@ fn config(id: NodeId) -> Config {
 }
 
 fn start(shape: Shape) -> Net {
-    Links::new(Cluster::new(NODES, config).start().unwrap(), shape, size)
+    Network::on_links(Cluster::new(NODES, config).start().unwrap(), shape, size)
 }
 
 fn propose(net: &mut Net, node: NodeId) {
@@ -57,7 +57,7 @@ fn learn(net: &mut Net, node: NodeId) {
 fn replace_disk(net: &mut Net, node: NodeId) {
     net.replace_disk(node, []).unwrap();
     net.configure(node, config(node).replaces_lost_disk(true)).unwrap();
-    net.restart(node).unwrap();
+    net.restart(node);
 }
 
 /// A cluster whose last node has missed the decision.
@@ -66,7 +66,7 @@ fn lagging(shape: Shape) -> Net {
     net.stop(LAST);
     propose(&mut net, PROPOSER);
     net.settle().unwrap();
-    net.restart(LAST).unwrap();
+    net.restart(LAST);
     net
 }
 
@@ -222,7 +222,7 @@ fn quick_transfer_ends_hold() {
 
     // The proposer returns, sends its proposal again, and crashes again.
     net.drop_if(|envelope| matches!(envelope.message, Message::Accepted { .. }));
-    net.restart(PROPOSER).unwrap();
+    net.restart(PROPOSER);
     propose(&mut net, PROPOSER);
     net.run_for(Duration::from_millis(20));
     net.stop(PROPOSER);
@@ -270,7 +270,7 @@ fn rejoin_needs_no_receipt() {
 fn round_trip_is_not_taken_for_slow_transfer() {
     let shape = Shape { latency: Duration::from_millis(20), ..FAST };
     let cluster = Cluster::<Paxos<Vec<u8>>>::new(NODES, config).start().unwrap();
-    let mut net = Links::new(cluster, shape, |_| 50);
+    let mut net = Network::on_links(cluster, shape, |_| 50);
     let propose = || Request::Propose { id: RequestId(1), value: vec![0; 300] };
 
     net.request(PROPOSER, propose()).unwrap();

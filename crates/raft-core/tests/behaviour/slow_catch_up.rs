@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use raft_core::{Command, Config, Index, Message, Raft, Request, Role, Term};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
@@ -23,7 +23,7 @@ impl Command for Row {
     }
 }
 
-type Net = Links<Raft<Row>>;
+type Net = Network<Raft<Row>>;
 
 fn bytes(message: &Message<Row>) -> usize {
     match message {
@@ -52,7 +52,7 @@ fn lagging(nodes: u32, shape: Shape, is_compacted: bool) -> Net {
             Request::Snapshot { id, index: END, commands: vec![Row; CHUNKS], is_last: true };
         cluster.request(node, snapshot).unwrap();
     }
-    Links::new(cluster, shape, bytes)
+    Network::on_links(cluster, shape, bytes)
 }
 
 /// Only the lagging node reaches the others, which have no leader.
@@ -60,7 +60,7 @@ fn star(nodes: u32, shape: Shape, is_compacted: bool) -> Net {
     let mut net = lagging(nodes, shape, is_compacted);
     net.drop_if(|it| it.source != LAGGING && it.target != LAGGING);
     net.run_for(SECOND);
-    net.restart(LAGGING).unwrap();
+    net.restart(LAGGING);
     net
 }
 
@@ -126,7 +126,7 @@ fn receiver_keeps_leader_during_slow_chunk() {
 fn slow_start_leaves_room_for_heartbeats() {
     for is_compacted in [false, true] {
         let mut net = lagging(5, Shape::new(Sharing::Sender, 100), is_compacted);
-        net.restart(LAGGING).unwrap();
+        net.restart(LAGGING);
         chunks_to_catch_up(&mut net);
         assert_eq!(net.running(LAGGING).unwrap().term(), Term(1));
     }
@@ -138,7 +138,7 @@ fn slow_start_fills_long_fast_link() {
     for is_compacted in [false, true] {
         let mut net =
             lagging(3, Shape { latency, ..Shape::new(Sharing::Separate, 10_000) }, is_compacted);
-        net.restart(LAGGING).unwrap();
+        net.restart(LAGGING);
         let round_trips = CHUNKS as u32 * 2 / 3;
         assert!(net.time_until(2 * latency * round_trips, has_state).is_some());
     }
@@ -161,7 +161,7 @@ fn one_stall_is_not_mistaken_for_slow_link() {
 #[test]
 fn transfer_on_shared_uplink_ends_elections() {
     let mut net = lagging(5, Shape::new(Sharing::All, 20), true);
-    net.restart(LAGGING).unwrap();
+    net.restart(LAGGING);
     let chunks = chunks_to_catch_up(&mut net);
     assert!(chunks <= 2 * CHUNKS, "{chunks}");
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raft_core::status::PeerState;
 use raft_core::{Config, Index, Message, Raft, Request};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{NodeId, RequestId};
@@ -21,7 +21,7 @@ const STATE_ROWS: u64 = 400;
 const KEPT_ROWS: u64 = 30;
 const TRANSFER_LOG_ROWS: u64 = 670;
 
-type Net = Links<Watched>;
+type Net = Network<Watched>;
 
 fn rows(message: &Message<Row>) -> usize {
     match message {
@@ -56,7 +56,7 @@ fn start_with(learners: &[NodeId], transfer_log_rows: u64) -> Net {
         .unwrap();
     cluster.request(LEADER, Request::Change { id: ID, members: members.into() }).unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
-    Links::new(cluster, SHAPE, |message| 50 + rows(message) * ROW_BYTES)
+    Network::on_links(cluster, SHAPE, |message| 50 + rows(message) * ROW_BYTES)
 }
 
 fn raft(net: &Net, id: NodeId) -> &Raft<Row> {
@@ -70,14 +70,14 @@ fn write(net: &mut Net, count: u64, load_percent: u32) -> u64 {
     for _ in 0..count {
         net.request(LEADER, Request::Propose { id: ID, command: Row }).unwrap();
         net.run_for(SHAPE.time_for(ROW_BYTES) * 100 / load_percent);
-        net.sync(LEADER).unwrap();
+        net.sync(LEADER);
 
         let index = raft(net, LEADER).applied();
         if index.0.is_multiple_of(STATE_ROWS) {
             let commands = vec![Row; STATE_ROWS as usize];
             net.request(LEADER, Request::Snapshot { id: ID, index, commands, is_last: true })
                 .unwrap();
-            net.sync(LEADER).unwrap();
+            net.sync(LEADER);
 
             let status = raft(net, LEADER).status();
             let retained = index.0 - status.first.previous().0;
@@ -94,7 +94,7 @@ fn after_outage(count: u64) -> Net {
     let mut net = start();
     net.stop(REMOTE);
     assert!(write(&mut net, count, 80) <= KEPT_ROWS);
-    net.restart(REMOTE).unwrap();
+    net.restart(REMOTE);
     net
 }
 
@@ -187,7 +187,7 @@ fn losses_waste_no_wide_windows() {
     let mut random = Seeded::new(1);
     net.drop_if(move |_| random.choose(100) < 5);
     net.set_rate(1_000);
-    net.restart(REMOTE).unwrap();
+    net.restart(REMOTE);
     let before = net.sent_bytes();
     net.time_until(Duration::from_secs(60), |net| raft(net, REMOTE).applied().0 > ROWS).unwrap();
 
@@ -200,12 +200,12 @@ fn unanswered_transfer_retains_at_most_one_snapshot() {
     let mut net = start_with(&[REMOTE], 10 * STATE_ROWS);
     net.stop(REMOTE);
     write(&mut net, STATE_ROWS + 10, 80);
-    net.restart(REMOTE).unwrap();
+    net.restart(REMOTE);
     net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
 
     // In a new term, the follower owes no acknowledgement, so its transfer gets the whole timeout.
     net.stop(LEADER);
-    net.restart(LEADER).unwrap();
+    net.restart(LEADER);
     net.run_for(Duration::from_secs(1));
 
     let retained = write(&mut net, 4 * STATE_ROWS, 80);
@@ -218,7 +218,7 @@ fn transfer_retains_the_larger_of_snapshot_and_limit() {
         let mut net = start_with(&[REMOTE], transfer_log_rows);
         net.stop(REMOTE);
         write(&mut net, STATE_ROWS + 10, 80);
-        net.restart(REMOTE).unwrap();
+        net.restart(REMOTE);
         net.run_for(Duration::from_secs(1));
 
         assert_eq!(write(&mut net, 4 * STATE_ROWS, 1_000), intervals * STATE_ROWS);
@@ -236,7 +236,7 @@ fn staggered_slow_followers_finish_their_own_snapshots() {
 
     let offered = learners.map(|id| {
         let position = raft(&net, LEADER).snapshot().unwrap().position();
-        net.restart(id).unwrap();
+        net.restart(id);
         net.run_for(Duration::from_millis(600));
         write(&mut net, 2 * STATE_ROWS, 2_000);
         position
@@ -276,7 +276,7 @@ fn failed_follower_releases_its_outrun_snapshot() {
 fn restarted_follower_gets_the_newest_snapshot() {
     let mut net = outrun_during_transfer();
     net.stop(REMOTE);
-    net.restart(REMOTE).unwrap();
+    net.restart(REMOTE);
     net.time_until(Duration::from_secs(10), |net| raft(net, REMOTE).snapshot().is_some()).unwrap();
     let [sent, installed] =
         [LEADER, REMOTE].map(|id| raft(&net, id).snapshot().unwrap().position());
@@ -291,7 +291,7 @@ fn second_restart_during_transfers_causes_warning() {
         assert_eq!(net.running(LEADER).unwrap().warnings, expected);
         net.stop(REMOTE);
         net.run_for(Duration::from_secs(40));
-        net.restart(REMOTE).unwrap();
+        net.restart(REMOTE);
     }
 }
 
@@ -307,7 +307,7 @@ fn gap_in_backlog_resends_one_message() {
     }
 
     // The window grows to a few messages before the follower is throttled.
-    net.restart(REMOTE).unwrap();
+    net.restart(REMOTE);
     net.time_until(Duration::from_secs(5), |net| raft(net, REMOTE).applied().0 > 30).unwrap();
     net.drop_if(|it| rows(&it.message) > 0);
     net.run_for(Duration::from_secs(1));
@@ -351,7 +351,7 @@ fn gap_narrows_wide_window_of_needed_follower() {
     cluster.wake(LEADER).unwrap();
     cluster.settle().unwrap();
     let shape = Shape { mbit_per_second: 100_000, ..SHAPE };
-    let mut net = Links::new(cluster, shape, |message| rows(message) * ROW_BYTES);
+    let mut net = Network::on_links(cluster, shape, |message| rows(message) * ROW_BYTES);
 
     // The first gap begins slow start, which then widens the window.
     net.drop_if(|it| rows(&it.message) > 0);

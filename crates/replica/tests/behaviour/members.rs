@@ -9,7 +9,7 @@ use replica::{
     ChangeReply, ClusterChange, Config, Event, Machine, Message, MessageOf, Plan, Readiness,
     Rejection, Released, Request, Routed, StartupPhase, StartupQueue, VersionStep,
 };
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::environment::Managed;
 use transport::{NodeId, RequestId, Time};
@@ -237,7 +237,7 @@ fn learner_is_promoted_under_small_writes() {
     assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
     test.0.take_events(ONE);
     let shape = Shape { latency: SECOND / 25, ..Shape::new(Sharing::Separate, 1_000) };
-    let mut links = Links::new(test.0, shape, |_| 1_000);
+    let mut links = Network::on_links(test.0, shape, |_| 1_000);
 
     // 15,000 writes a second, with a round trip of 80 ms.
     let promotion = RequestId(0);

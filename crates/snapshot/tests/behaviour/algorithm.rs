@@ -54,7 +54,7 @@ fn single_node_snapshot_needs_no_messages() {
     let snapshots = taken(&sim);
     assert_eq!(snapshots.len(), 1);
     assert_eq!(money(snapshots[0]), 1_000);
-    assert_eq!(sim.messages, 0);
+    assert_eq!(sim.messages(), 0);
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn snapshot_sends_one_marker_per_channel() {
                     matches!(event, SnapshotEvent::Process(event) if sent(*event))
                 });
                 let reports = snapshots * u64::from(nodes - 1);
-                assert_eq!(sim.messages, transfers.count() as u64 + sent + reports);
+                assert_eq!(sim.messages(), transfers.count() as u64 + sent + reports);
             }
         }
     }
@@ -402,7 +402,7 @@ fn run_workers(
     let configs: Vec<_> = node_ids(3).into_iter().map(config).collect();
     let (traffic, route) = Traffic::capture(marker_independent_delays(seed));
     let mut sim = Sim::<Instrumented<Worker>>::new(&configs, route);
-    sim.sync_delay = sync_delay;
+    sim.set_sync_delay(sync_delay);
 
     let mut random = Seeded::new(seed ^ 0xbad);
     for _ in 0..40 {

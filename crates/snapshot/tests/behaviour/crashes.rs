@@ -149,12 +149,12 @@ fn incarnation_is_durable_before_marker_is_sent() {
     // A crash before the incarnation record is durable can reuse its number, so no marker may be
     // sent until then.
     let mut slow = Sim::<Node>::new(&mesh(2), in_order(1, 10));
-    slow.sync_delay = 100;
+    slow.set_sync_delay(100);
     slow.crash_at(0, 0, 1);
     slow.run(1);
     slow.request_at(2, 0, take(1));
     slow.run(50);
-    assert_eq!(slow.messages, 0, "marker was sent before the incarnation was durable");
+    assert_eq!(slow.messages(), 0, "marker was sent before the incarnation was durable");
     slow.run(10_000);
     assert_eq!(taken(&slow).len(), 1);
 

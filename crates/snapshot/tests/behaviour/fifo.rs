@@ -85,7 +85,7 @@ fn every_message_arrives_once_and_in_order() {
     for seed in 0..200 {
         let configs = fifo_configs(3, |config| config.window = 1 + (seed % 9) as usize);
         let mut sim = Sim::<Fifo<Messenger>>::new(&configs, lossy(seed));
-        sim.sync_delay = seed % 60;
+        sim.set_sync_delay(seed % 60);
 
         let mut random = Seeded::new(seed);
         let mut sent: BTreeMap<(u32, u32), Vec<u64>> = BTreeMap::new();
@@ -233,7 +233,7 @@ fn losses_between_sessions_are_reported() {
     for seed in 0..300 {
         let configs = limited_configs(1 + (seed % 5) as usize, 1 + (seed % 7) as usize);
         let mut sim = Sim::<Fifo<Messenger>>::new(&configs, lossy(seed));
-        sim.sync_delay = seed % 60;
+        sim.set_sync_delay(seed % 60);
         for number in 0..120 {
             sim.request_at(number * 25, 0, (NodeId(1), number));
         }

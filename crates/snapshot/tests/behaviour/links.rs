@@ -125,12 +125,12 @@ fn undeliverable_message_is_skipped_and_reported() {
 fn hung_peer_disk_drops_no_messages() {
     let mut sim = pair(reliable(), |_| {});
     sim.run(50 * MS);
-    sim.sync_delay = 40_000 * MS;
+    sim.set_sync_delay(40_000 * MS);
     send_numbers(&mut sim, 0..10);
     sim.run(39_000 * MS);
     assert!(matches!(sim.events[..], [(_, FifoEvent::LinkStalled { .. })]));
 
-    sim.sync_delay = 0;
+    sim.set_sync_delay(0);
     sim.run(90_000 * MS);
     assert!(matches!(sim.events[1..], [(_, FifoEvent::LinkResumed { .. })]));
     assert!(sim.node(1).process().received.iter().copied().eq(0..10));
@@ -142,7 +142,7 @@ fn crash_loss_is_counted_only_with_durable_acks() {
     for is_durable in [true, false] {
         let mut sim = pair(reliable(), |config| config.acknowledges_durable = is_durable);
         sim.run(10 * MS);
-        sim.sync_delay = 20 * MS;
+        sim.set_sync_delay(20 * MS);
         send_numbers(&mut sim, 0..1);
         sim.crash_at(110 * MS, 1, 120 * MS);
         sim.run(1_000 * MS);

@@ -88,7 +88,7 @@ fn snapshots_of_banks_that_pay_any_member_are_exact() {
         let nodes = 1 + seed % 3;
         let mut random = Seeded::new(seed);
         let mut sim = Sim::<Node>::new(&mesh(nodes as u32), in_order(seed, 30));
-        sim.sync_delay = random.choose(20);
+        sim.set_sync_delay(random.choose(20));
         for id in 0..15 {
             let request = if id < 3 { take(id) } else { send(id, random.choose(nodes) as u32, id) };
             sim.request_at(random.choose(100), random.choose(nodes) as usize, request);

@@ -130,7 +130,7 @@ fn interrupted_restore_preserves_money_and_stable_properties() {
         let mut random = Seeded::new(seed);
 
         // Nothing is durable before time 20, so each crash restarts the restore.
-        sim.sync_delay = 20;
+        sim.set_sync_delay(20);
         for crash in 0..random.choose(4) {
             let node = random.choose(u64::from(NODES)) as usize;
             sim.crash_at(1 + 3 * crash, node, 2 + 3 * crash);

@@ -1,8 +1,8 @@
-//! The test harness: a discrete-event simulation of a [`Cluster`] with configurable message and
-//! disk delays.
+//! The test harness: scheduled requests and crashes on a [`Network`]. Times are in nanoseconds.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::mem;
+use std::rc::Rc;
 use std::time::Duration;
 
 use snapshot::bank::{Bank, Transfer, total};
@@ -13,10 +13,10 @@ use snapshot::verify::{
 use snapshot::{
     Cloned, GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting,
 };
+use testkit::network::Network;
 use transport::cluster::{self, Cluster, ClusterError};
 use transport::environment::{Choose, Seeded};
-use transport::network::Envelope;
-use transport::{Input, NodeId, Process, Recover, RequestId};
+use transport::{Input, NodeId, Process, Recover, RequestId, Time};
 
 /// A snapshotting process with the vector clocks and journals that the verifier needs.
 pub(crate) type Instrumented<P> = Snapshotting<Journaled<Traced<P>>, Paged<Clocked<Cloned>>>;
@@ -78,162 +78,136 @@ pub(crate) fn out_of_order<M>(seed: u64, delay_max: u64) -> Route<M> {
 }
 
 enum Action<P: Process> {
-    Arrival(Envelope<P::Message>),
     Request(P::Request),
-    /// The oldest buffered record becomes durable.
-    Sync,
-    Wake,
     Crash,
     Restart,
 }
 
 pub(crate) struct Sim<P: Recover> {
-    cluster: Cluster<P>,
+    network: Network<P>,
     /// The scheduled actions and their nodes, keyed by time and insertion order.
-    queue: BTreeMap<(u64, u64), (NodeId, Action<P>)>,
-    /// The number of queued fsyncs of each node.
-    syncs: BTreeMap<NodeId, usize>,
-    route: Route<P::Message>,
-    next: u64,
-    /// The duration of an fsync.
-    pub(crate) sync_delay: u64,
+    script: BTreeMap<(u64, u64), (NodeId, Action<P>)>,
+    actions_scheduled: u64,
+    messages: Rc<Cell<u64>>,
     pub(crate) events: Vec<(NodeId, P::Event)>,
-    pub(crate) messages: u64,
 }
 
 const fn node_id(node: usize) -> NodeId {
     NodeId(node as u32)
 }
 
+const fn time(nanos: u64) -> Time {
+    Time::ZERO.plus_nanos(nanos)
+}
+
 impl<P> Sim<P>
 where
     P: Recover<Message: Clone, Record: Clone, Config: Clone>,
 {
-    pub(crate) fn new(configs: &[P::Config], route: Route<P::Message>) -> Self {
-        let members = node_ids(configs.len() as u32);
+    pub(crate) fn new(configs: &[P::Config], mut route: Route<P::Message>) -> Self
+    where
+        P::Message: 'static,
+    {
         let config = |node: NodeId| configs[node.0 as usize].clone();
-        let mut cluster = Cluster::new(members.iter().copied(), config);
+        let mut cluster = Cluster::new(node_ids(configs.len() as u32), config);
         cluster.sync_at_once(false);
+        let cluster = cluster.start().expect("valid configurations");
+
+        let messages = Rc::new(Cell::new(0));
+        let counter = Rc::clone(&messages);
+        let network = Network::routed(cluster, move |envelope, now| {
+            counter.set(counter.get() + 1);
+            let link = (envelope.source, envelope.target);
+            route(link, now.as_nanos(), &envelope.message).into_iter().map(time).collect()
+        });
 
         let mut sim = Self {
-            cluster: cluster.start().expect("valid configurations"),
-            queue: BTreeMap::new(),
-            syncs: BTreeMap::new(),
-            route,
-            next: 0,
-            sync_delay: 0,
+            network,
+            script: BTreeMap::new(),
+            actions_scheduled: 0,
+            messages,
             events: Vec::new(),
-            messages: 0,
         };
-
-        for node in members {
-            sim.schedule(node);
-        }
+        sim.set_sync_delay(0);
+        sim.act(|_| Ok(()));
         sim
     }
 
-    fn now(&self) -> u64 {
-        self.cluster.now().as_nanos()
-    }
-
-    fn enqueue(&mut self, at: u64, node: NodeId, action: Action<P>) {
-        self.next += 1;
-        self.queue.insert((at, self.next), (node, action));
+    /// Sets the duration of the fsyncs that begin from now on.
+    pub(crate) fn set_sync_delay(&mut self, delay: u64) {
+        self.network.sync_after = Some(Duration::from_nanos(delay));
     }
 
     pub(crate) fn request_at(&mut self, at: u64, node: usize, request: P::Request) {
-        self.enqueue(at, node_id(node), Action::Request(request));
+        self.schedule(at, node, Action::Request(request));
     }
 
     pub(crate) fn crash_at(&mut self, at: u64, node: usize, until: u64) {
-        self.enqueue(at, node_id(node), Action::Crash);
-        self.enqueue(until, node_id(node), Action::Restart);
+        self.schedule(at, node, Action::Crash);
+        self.schedule(until, node, Action::Restart);
     }
 
-    /// Executes all actions scheduled up to time `until`.
+    /// Runs up to time `until`. A scheduled action precedes the network's events of the same time.
     pub(crate) fn run(&mut self, until: u64) {
-        while let Some(entry) = self.queue.first_entry()
+        while let Some(entry) = self.script.first_entry()
             && entry.key().0 <= until
         {
             let ((at, _), (node, action)) = entry.remove_entry();
-            let elapsed = at.saturating_sub(self.now());
-            self.cluster.advance(Duration::from_nanos(elapsed));
+            if at > self.network.now().as_nanos() {
+                self.run_network(at - 1);
+                self.network.advance(Duration::from_nanos(1));
+            }
 
-            if matches!(action, Action::Wake) && !self.is_due(node) {
-                continue;
-            }
-            match self.execute(node, action) {
-                // Input to a crashed node is lost.
-                Ok(()) | Err(ClusterError::Down { .. }) => self.schedule(node),
-                Err(error) => panic!("{error}"),
-            }
+            self.act(|cluster| match action {
+                // A request to a crashed node is lost.
+                Action::Request(_) if cluster.process(node).is_none() => Ok(()),
+                Action::Request(request) => cluster.request(node, request),
+                Action::Crash => cluster.crash(node, 0),
+                Action::Restart => cluster.restart(node),
+            });
         }
+        self.run_network(until);
     }
 
-    fn is_due(&self, node: NodeId) -> bool {
-        let deadline = self.cluster.nodes()[&node].deadline();
-        deadline.is_some_and(|deadline| deadline <= self.cluster.now())
-    }
-
-    fn execute(&mut self, node: NodeId, action: Action<P>) -> Result<(), ClusterError> {
-        match action {
-            Action::Arrival(envelope) => {
-                self.cluster.wire.push_back(envelope);
-                self.cluster.deliver(0)
-            }
-            Action::Request(request) => self.cluster.request(node, request),
-            Action::Sync => {
-                *self.syncs.entry(node).or_default() -= 1;
-                self.cluster.sync_first(node, 1)
-            }
-            Action::Wake => self.cluster.step(node, Input::Wake),
-            Action::Crash => {
-                self.queue.retain(|_, (at, it)| *at != node || !matches!(it, Action::Sync));
-                self.syncs.remove(&node);
-                self.cluster.crash(node, 0)
-            }
-            Action::Restart => self.cluster.restart(node),
-        }
-    }
-
-    /// Collects the events of the node's last step, and schedules its fsyncs, messages and timer.
-    fn schedule(&mut self, node: NodeId) {
-        let now = self.now();
-        let events = self.cluster.take_events(node).into_iter();
-        self.events.extend(events.map(|event| (node, event)));
-
-        let state = &self.cluster.nodes()[&node];
-        let (unsynced, deadline) = (state.disk().unsynced(), state.deadline());
-        let syncs = self.syncs.insert(node, unsynced).unwrap_or_default();
-        for _ in syncs..unsynced {
-            self.enqueue(now + self.sync_delay, node, Action::Sync);
-        }
-
-        for envelope in mem::take(&mut self.cluster.wire) {
-            self.messages += 1;
-            let link = (envelope.source, envelope.target);
-            for at in (self.route)(link, now, &envelope.message) {
-                self.enqueue(at, envelope.target, Action::Arrival(envelope.clone()));
-            }
-        }
-
-        if let Some(deadline) = deadline {
-            self.enqueue(deadline.as_nanos().max(now), node, Action::Wake);
-        }
-    }
-
-    /// Gives the node an input immediately, bypassing the queue.
+    /// Gives the node an input immediately.
     pub(crate) fn step(&mut self, node: usize, input: Input<P>) {
-        self.cluster.step(node_id(node), input).expect("node is up");
-        self.schedule(node_id(node));
+        self.act(|cluster| cluster.step(node_id(node), input));
+    }
+
+    fn schedule(&mut self, at: u64, node: usize, action: Action<P>) {
+        self.actions_scheduled += 1;
+        self.script.insert((at, self.actions_scheduled), (node_id(node), action));
+    }
+
+    fn run_network(&mut self, until: u64) {
+        while self.network.execute_next(time(until)) {
+            self.collect_events();
+        }
+    }
+
+    fn act(&mut self, action: impl FnOnce(&mut Cluster<P>) -> Result<(), ClusterError>) {
+        self.network.act(action);
+        self.collect_events();
+    }
+
+    fn collect_events(&mut self) {
+        for node in self.network.ids() {
+            let events = self.network.take_events(node).into_iter();
+            self.events.extend(events.map(|event| (node, event)));
+        }
+    }
+
+    /// The number of messages sent, including the lost ones.
+    pub(crate) fn messages(&self) -> u64 {
+        self.messages.get()
     }
 
     pub(crate) fn node(&self, node: usize) -> &P {
-        self.cluster.process(node_id(node)).expect("node is up")
+        self.network.process(node_id(node)).expect("node is up")
     }
 
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &P> {
-        let nodes = self.cluster.nodes().values();
+        let nodes = self.network.nodes().values();
         nodes.filter_map(cluster::Node::process)
     }
 }

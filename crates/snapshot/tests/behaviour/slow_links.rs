@@ -6,8 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use snapshot::fifo::{Fifo, FifoConfig, Frame, FrameBody};
-use testkit::links::{Links, Shape, Sharing};
-use testkit::network::Network;
+use testkit::network::{Network, Shape, Sharing};
 use testkit::times;
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
@@ -21,7 +20,7 @@ const SLOW: Shape = Shape::new(Sharing::All, 5);
 const FAST: Shape = Shape::new(Sharing::Separate, 1_000_000);
 const MS: Duration = Duration::from_millis(1);
 
-type Net = Links<Fifo<Relay>>;
+type Net = Network<Fifo<Relay>>;
 
 /// Sends numbers on request. They are boxed, so the default `Weigh` cannot tell their size.
 struct Relay {
@@ -69,7 +68,7 @@ fn number(frame: &Frame<Box<u64>>) -> Option<u64> {
 fn start(shape: Shape) -> Net {
     let cluster = Cluster::new([SOURCE, TARGET], |id| FifoConfig::new(id, [SOURCE, TARGET], ()));
     let size = |frame: &_| if number(frame).is_some() { MESSAGE_BYTES } else { 50 };
-    let mut net = Links::new(cluster.start().unwrap(), shape, size);
+    let mut net = Network::on_links(cluster.start().unwrap(), shape, size);
     net.run_for(10 * MS);
     net
 }

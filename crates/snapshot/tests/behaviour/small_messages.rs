@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use snapshot::fifo::{Fifo, FifoConfig, Frame, FrameBody, Weigh};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
@@ -14,7 +14,7 @@ const TARGET: NodeId = NodeId(1);
 const FAST_MBIT: u64 = 1_000_000;
 const MS: Duration = Duration::from_millis(1);
 
-type Net = Links<Fifo<Relay, Relay>>;
+type Net = Network<Fifo<Relay, Relay>>;
 
 /// Sends messages that only declare their size, and counts those that it receives.
 struct Relay(usize);
@@ -60,7 +60,7 @@ fn start(window: usize, mbit_per_second: u64) -> Net {
         _ => 50,
     };
     let cluster = Cluster::new([SOURCE, TARGET], config).start().unwrap();
-    let mut net = Links::new(cluster, Shape::new(Sharing::Separate, mbit_per_second), size);
+    let mut net = Network::on_links(cluster, Shape::new(Sharing::Separate, mbit_per_second), size);
     net.run_for(10 * MS);
     net
 }

@@ -20,8 +20,8 @@ const MS: u64 = 1_000_000;
 /// round trip of 40 ms, and loses 5 % of the frames.
 fn is_prompt<P, R, W>(inner: impl Fn(NodeId) -> P::Config, seed: u64) -> bool
 where
-    P: Recover<Request = Transfer, Message: Clone, Record: Clone, Config: Clone>,
-    R: Recorder<P, State: Clone>,
+    P: Recover<Request = Transfer, Message: Clone + 'static, Record: Clone, Config: Clone>,
+    R: Recorder<P, State: Clone + 'static>,
     W: Weigh<SnapshotMessage<P::Message, R::State>>,
 {
     let config = |id| FifoConfig::new(id, NODES, SnapshotConfig::new(id, NODES, inner(id)));

@@ -10,7 +10,7 @@ use stores::crdt::Merge;
 use stores::eventual::{self, EventualStore, typed};
 use stores::registers::Request;
 use stores::{partial, strong};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{FinalEvent, Input, NodeId, RequestId};
@@ -29,14 +29,14 @@ fn purging(id: NodeId, nodes: u32) -> strong::Config {
     strong_config(id, nodes).purge_interval(MILLISECOND).unwrap()
 }
 
-fn texts(layout: Layout) -> Links<Texts> {
+fn texts(layout: Layout) -> Network<Texts> {
     let mut links = layout.start(|id, nodes| eventual_config(id, nodes).into(), |_| vec![]);
     links.run_for(100 * MILLISECOND);
     links
 }
 
 /// Loses the next message of node 0 to each peer.
-fn lose_next<P: Store>(links: &mut Links<P>) {
+fn lose_next<P: Store>(links: &mut Network<P>) {
     let mut targets = BTreeSet::new();
     links.drop_if(move |it| it.source == NodeId(0) && targets.insert(it.target));
 }

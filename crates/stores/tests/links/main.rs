@@ -4,7 +4,7 @@
 //! source restarts a transfer that advances. Where a single copy exceeds a timeout, the protocol
 //! must recover once the load ends.
 //!
-//! Each protocol's module applies the rule on the networks of `testkit::links::Shape::matrix`, and
+//! Each protocol's module applies the rule on the networks of `testkit::network::Shape::matrix`, and
 //! `ordinary` bounds what that may cost on other networks.
 //!
 //! The binary belongs to `stores`, because the other protocols are in a lower layer.

@@ -2,7 +2,7 @@
 //!
 //! Each bound lies within a quarter of the better figure of releases 0.1.3 and 0.1.4. The marked
 //! rows are the price of flow control on slow links, and their bounds lie within a tenth of today's
-//! figures. The submodules use only what both releases offer, so that they can measure those too.
+//! figures.
 //!
 //! With `--nocapture`, each row prints its figures.
 

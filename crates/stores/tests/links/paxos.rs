@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use paxos_core::{Config, Message, Paxos, QuorumSystem, Request, Value};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::groups::{self, GroupId, Groups};
 use transport::{NodeId, RequestId};
@@ -17,7 +17,7 @@ const HEADER_BYTES: usize = 50;
 const POLL: Duration = Duration::from_secs(2);
 const CLIENT_PAUSE: Duration = Duration::from_millis(100);
 
-type Net = Links<Groups<Paxos<Blob>>>;
+type Net = Network<Groups<Paxos<Blob>>>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Blob {
@@ -81,7 +81,7 @@ impl Case {
 
     fn start(self) -> Net {
         let cluster = Cluster::new(self.members(), |id| self.config(id, false));
-        Links::new(cluster.start().unwrap(), self.shape, size)
+        Network::on_links(cluster.start().unwrap(), self.shape, size)
     }
 
     /// Makes a request for each key at each of `nodes`, unless it is decided or has one pending.
@@ -121,7 +121,7 @@ impl Case {
     fn replace_disk(self, net: &mut Net, node: NodeId) {
         net.replace_disk(node, []).unwrap();
         net.configure(node, self.config(node, true)).unwrap();
-        net.restart(node).unwrap();
+        net.restart(node);
     }
 
     fn is_decided(self, net: &Net) -> bool {
@@ -208,7 +208,7 @@ fn lagging_node_learns_decision() {
         case.propose(&mut net, 0..1);
         net.settle().unwrap();
 
-        net.restart(NodeId(1)).unwrap();
+        net.restart(NodeId(1));
         case.decides_within(0.6, net, |net| case.learn(net, 1..2));
     }
 }

@@ -6,7 +6,7 @@ mod steady_writes;
 use std::time::Duration;
 
 use raft_core::{Config, Event, Index, Outcome, Position, Raft, Request, Role};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
@@ -83,7 +83,7 @@ type Verdict = Result<(), String>;
 
 struct Run {
     case: Case,
-    links: Links<Node>,
+    links: Network<Node>,
     /// The last entry of the state.
     end: Index,
 }
@@ -123,7 +123,7 @@ impl Run {
             cluster.request(node, snapshot).unwrap();
             assert!(cluster.running(node).unwrap().raft.log().base().index > Index(0));
         }
-        Self { case, links: Links::new(cluster, case.shape, message_bytes), end }
+        Self { case, links: Network::on_links(cluster, case.shape, message_bytes), end }
     }
 
     /// Starts the lagging node as the only one that reaches the others, which have no leader.
@@ -134,13 +134,13 @@ impl Run {
 
     fn start_after(&mut self, pause: Duration) {
         self.links.run_for(pause);
-        self.links.restart(LAGGING).unwrap();
+        self.links.restart(LAGGING);
     }
 
     /// Runs until the lagging node has been sent `bytes` by one peer, and returns that peer.
     fn await_source(&mut self, bytes: usize) -> Result<NodeId, String> {
         let case = self.case;
-        let source = |links: &Links<Node>| {
+        let source = |links: &Network<Node>| {
             let sent = |peer| links.sent_bytes_where(|from, to| (from, to) == (peer, LAGGING));
             case.ids().find(|&peer| sent(peer) >= bytes)
         };
@@ -193,7 +193,7 @@ impl Run {
     }
 }
 
-fn raft(links: &Links<Node>, id: NodeId) -> &Raft<Row> {
+fn raft(links: &Network<Node>, id: NodeId) -> &Raft<Row> {
     &links.running(id).unwrap().raft
 }
 
@@ -286,7 +286,7 @@ fn leaderless_voter_does_not_displace_leader() {
 fn writes_recover_after_overload() {
     const WRITES: usize = 32;
     check(Shape::matrix(), &[3, 5], |mut run| {
-        run.links.restart(LAGGING).unwrap();
+        run.links.restart(LAGGING);
         run.links.run(Duration::from_secs(1)).unwrap();
         for &bytes in run.case.row_bytes.iter().cycle().take(WRITES) {
             run.propose(RequestId(1), bytes);

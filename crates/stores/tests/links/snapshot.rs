@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use snapshot::fifo::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody, SnapshotWeight};
 use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotMessage, SnapshotRequest, Snapshotting};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
 use transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time};
@@ -18,7 +18,7 @@ const LARGE_BYTES: usize = 1_000_000;
 const INITIATOR: NodeId = NodeId(0);
 const SECOND: Duration = Duration::from_secs(1);
 
-type Net = Links<Fifo<Snapshotting<Host>, SnapshotWeight>>;
+type Net = Network<Fifo<Snapshotting<Host>, SnapshotWeight>>;
 
 /// The size of a payload. It is on the heap, as the payload would be: an inline message is small.
 type Payload = Box<usize>;
@@ -82,7 +82,7 @@ fn total_bytes<'a>(payloads: impl Iterator<Item = &'a Payload>) -> usize {
 fn start(shape: Shape, nodes: u32) -> Net {
     let members = || (0..nodes).map(NodeId);
     let config = |id| FifoConfig::new(id, members(), SnapshotConfig::new(id, members(), ()));
-    Links::new(Cluster::new(members(), config).start().unwrap(), shape, size)
+    Network::on_links(Cluster::new(members(), config).start().unwrap(), shape, size)
 }
 
 fn send(net: &mut Net, source: NodeId, target: NodeId, bytes: usize) {

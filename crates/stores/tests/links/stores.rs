@@ -9,7 +9,7 @@ use std::iter;
 
 use stores::eventual::{self, EventualStore, KeyVersions, Versions};
 use stores::{partial, strong};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::NodeId;
 use transport::environment::{Choose, Seeded};
 
@@ -201,7 +201,7 @@ fn eventual_store_purges_at_any_interval() {
             let config =
                 |id, nodes| eventual_config(id, nodes).purge_interval(MILLISECOND).unwrap();
             let mut links = start(shape, 5, config, |_| vec![record.clone()]);
-            let has_keys = |links: &mut Links<EventualStore>| {
+            let has_keys = |links: &mut Network<EventualStore>| {
                 ids(5).any(|id| links.running(id).unwrap().keys_len() > 0)
             };
 

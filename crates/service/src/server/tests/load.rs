@@ -3,9 +3,9 @@
 use std::any::Any;
 use std::io::Write;
 
-use testkit::links::SendQueue;
 use testkit::load::table::{self, Excess, Row};
 use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
+use testkit::network::SendQueue;
 
 use super::*;
 use crate::application::{Application, InMemory, Reply};

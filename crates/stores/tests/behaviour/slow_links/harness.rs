@@ -11,7 +11,7 @@ use stores::eventual::typed::{self, CrdtStore, Session};
 use stores::eventual::{self, EventualStore};
 use stores::registers::{Event, Record, Request, Timestamp, Version};
 use stores::{partial, strong};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec};
 use transport::{Bytes, FinalEvent, NodeId, Recover, RequestId};
@@ -21,8 +21,11 @@ pub(super) const SECOND: Duration = Duration::from_secs(1);
 pub(super) const MB: usize = 1_000_000;
 const HEADER_BYTES: usize = 40;
 
-pub(super) trait Store: Recover<Message: Serialize, Record: Clone> + 'static {}
-impl<P: Recover<Message: Serialize, Record: Clone> + 'static> Store for P {}
+pub(super) trait Store:
+    Recover<Message: Clone + Serialize, Record: Clone> + 'static
+{
+}
+impl<P: Recover<Message: Clone + Serialize, Record: Clone> + 'static> Store for P {}
 
 pub(super) trait Registers:
     Store<Request = Request, Event = Event, Record = Record>
@@ -73,10 +76,10 @@ pub(super) fn start<P: Store>(
     nodes: u32,
     config: impl Fn(NodeId, u32) -> P::Config,
     disk: impl Fn(NodeId) -> Vec<P::Record>,
-) -> Links<P> {
+) -> Network<P> {
     let mut cluster = Cluster::new(ids(nodes), |id| config(id, nodes));
     ids(nodes).for_each(|id| cluster.replace_disk(id, disk(id)).unwrap());
-    Links::new(cluster.start().unwrap(), shape, size)
+    Network::on_links(cluster.start().unwrap(), shape, size)
 }
 
 pub(super) fn size<M: Serialize>(message: &M) -> usize {
@@ -86,14 +89,14 @@ pub(super) fn size<M: Serialize>(message: &M) -> usize {
 }
 
 /// The bytes that a cluster sends in this time.
-pub(super) fn traffic<P: Store>(links: &mut Links<P>, duration: Duration) -> usize {
+pub(super) fn traffic<P: Store>(links: &mut Network<P>, duration: Duration) -> usize {
     let before = links.sent_bytes();
     links.run_for(duration);
     links.sent_bytes() - before
 }
 
 /// The latency of a request to node 0, which must succeed.
-pub(super) fn latency<P: Registers>(links: &mut Links<P>, request: Request) -> Duration {
+pub(super) fn latency<P: Registers>(links: &mut Network<P>, request: Request) -> Duration {
     links.take_events(NodeId(0));
     links.request(NodeId(0), request).unwrap();
     let time = links.time_until(60 * SECOND, |links| !links.events(NodeId(0)).is_empty());
@@ -131,7 +134,7 @@ impl Layout {
         self,
         config: impl Fn(NodeId, u32) -> P::Config,
         disk: impl Fn(NodeId) -> Vec<P::Record>,
-    ) -> Links<P> {
+    ) -> Network<P> {
         let mut links = start(self.shape, self.nodes, config, disk);
         (self.running..self.nodes).for_each(|id| links.stop(NodeId(id)));
         links
@@ -171,7 +174,7 @@ pub(super) struct Goodput {
 }
 
 impl Clients {
-    pub(super) fn start<P: Registers>(&self, config: fn(NodeId, u32) -> P::Config) -> Links<P> {
+    pub(super) fn start<P: Registers>(&self, config: fn(NodeId, u32) -> P::Config) -> Network<P> {
         self.layout.start(config, |_| self.log())
     }
 
@@ -188,8 +191,8 @@ impl Clients {
         }
     }
 
-    pub(super) fn run<P: Registers>(&self, links: &mut Links<P>, duration: Duration) -> Goodput {
-        let submit = |links: &mut Links<P>, client| {
+    pub(super) fn run<P: Registers>(&self, links: &mut Network<P>, duration: Duration) -> Goodput {
+        let submit = |links: &mut Network<P>, client| {
             links.request(self.layout.node_of(client), self.request(client)).unwrap();
         };
         (0..self.values.len()).for_each(|client| submit(links, client));
@@ -273,14 +276,14 @@ impl Stream {
         self.drain(links, Texts::store)
     }
 
-    fn pause_after<P: Store>(self, write: usize, links: &mut Links<P>) {
+    fn pause_after<P: Store>(self, write: usize, links: &mut Network<P>) {
         if (write + 1).is_multiple_of(self.burst) {
             let busy = self.layout.time_for(Access::Write, self.burst * self.value_bytes);
             links.run_for(busy * 10 / 9);
         }
     }
 
-    fn drain<P: Store>(self, mut links: Links<P>, store: fn(&P) -> &EventualStore) -> f64 {
+    fn drain<P: Store>(self, mut links: Network<P>, store: fn(&P) -> &EventualStore) -> f64 {
         // No backlog may have built up.
         links.run_for(self.layout.time_for(Access::Write, 4 * self.value_bytes) + SECOND);
         let Layout { running, .. } = self.layout;
@@ -294,7 +297,7 @@ impl Stream {
 
 /// Writes a value in a new session, and returns its token.
 pub(super) fn write_text(
-    links: &mut Links<Texts>,
+    links: &mut Network<Texts>,
     node: NodeId,
     key: Bytes,
     bytes: usize,

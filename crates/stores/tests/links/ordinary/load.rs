@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use paxos_core::{Paxos, QuorumSystem};
+use testkit::network::Network;
 use transport::cluster::Cluster;
 use transport::{Bytes, NodeId, Recover, RequestId};
 
-use super::network::{Case, Network};
+use super::network::Case;
 
 const TICK: Duration = Duration::from_micros(500);
 const PENDING_MAX: usize = 64;
@@ -30,7 +31,7 @@ pub(super) struct Figures {
 /// The numbers of the writes that have not ended.
 pub(super) type Pending = BTreeSet<u64>;
 
-pub(super) trait Protocol: Recover<Record: Clone> {
+pub(super) trait Protocol: Recover<Message: Clone, Record: Clone> {
     fn config(id: NodeId) -> Self::Config;
 
     fn write(number: u64, value: Bytes) -> Self::Request;
@@ -61,7 +62,7 @@ struct Clients<P: Protocol> {
 
 impl<P: Protocol> Clients<P> {
     fn server(&self) -> Option<NodeId> {
-        ids().find(|&id| self.network.cluster.process(id).is_some_and(P::accepts_writes))
+        ids().find(|&id| self.network.process(id).is_some_and(P::accepts_writes))
     }
 
     /// Returns the number of writes that succeed in the next tick.
@@ -70,10 +71,10 @@ impl<P: Protocol> Clients<P> {
             self.writes += 1;
             self.pending.insert(self.writes);
             let write = P::write(self.writes, self.value.clone());
-            self.network.cluster.request(server, write).unwrap();
+            self.network.request(server, write).unwrap();
         }
         self.network.run_for(TICK);
-        P::collect(&mut self.network.cluster, &mut self.pending)
+        P::collect(&mut self.network, &mut self.pending)
     }
 }
 
@@ -81,14 +82,14 @@ pub(super) fn measure<P: Protocol>(case: Case) -> Figures {
     let mut writes = 0;
     let mut recovery = Duration::ZERO;
     for seed in 0..SEEDS {
-        let mut network = Network::<P>::start(Cluster::new(ids(), P::config), case, seed.into());
+        let mut network = case.start(Cluster::<P>::new(ids(), P::config), seed.into());
         network.run_for(Duration::from_secs(2));
         let value = Bytes::from(vec![7; case.value_bytes]);
         let mut clients = Clients { network, value, pending: Pending::new(), writes: 0 };
         writes += (0..LOAD_TICKS).map(|_| clients.tick()).sum::<usize>();
 
         let server = clients.server().expect("the load causes no election");
-        P::crash(&mut clients.network.cluster, server);
+        P::crash(&mut clients.network, server);
         clients.pending.clear();
 
         let mut later_writes = 0;
@@ -110,12 +111,12 @@ pub(super) fn measure_paxos(case: Case) -> Figures {
     let value = Bytes::from(vec![7; case.value_bytes]);
     let propose = |instance: &mut Instance, node| {
         let request = paxos_core::Request::Propose { id: RequestId(1), value: value.clone() };
-        instance.cluster.request(node, request).unwrap();
+        instance.request(node, request).unwrap();
     };
     let wait = |instance: &mut Instance, node, holds: fn(&Paxos<Bytes>) -> bool| {
         tick_until(|| {
             instance.run_for(TICK);
-            holds(instance.cluster.running(node).unwrap())
+            holds(instance.running(node).unwrap())
         })
     };
     let config = |id| paxos_core::Config::new(id, QuorumSystem::majority(ids()).unwrap()).unwrap();
@@ -123,16 +124,18 @@ pub(super) fn measure_paxos(case: Case) -> Figures {
     let mut undisturbed = Duration::ZERO;
     let mut recovery = Duration::ZERO;
     for seed in 0..PAXOS_INSTANCES {
-        let mut instance = Instance::start(Cluster::new(ids(), config), case, seed.into());
+        let mut instance = case.start(Cluster::new(ids(), config), seed.into());
         propose(&mut instance, FIRST);
         undisturbed += wait(&mut instance, FIRST, |it| it.decided().is_some());
 
         // The proposer crashes as soon as its `Accept` messages are on their way.
-        let mut instance = Instance::start(Cluster::new(ids(), config), case, seed.into());
+        let mut instance = case.start(Cluster::new(ids(), config), seed.into());
         propose(&mut instance, FIRST);
         wait(&mut instance, FIRST, |it| it.acceptor().accepted().is_some());
-        instance.cluster.crash(FIRST, 0).unwrap();
-        instance.deliver_in_flight();
+        Cluster::crash(&mut instance, FIRST, 0).unwrap();
+        if let Some(&(last_arrival, _)) = instance.in_flight.keys().next_back() {
+            instance.run_for(last_arrival.since(instance.now()));
+        }
         propose(&mut instance, SECOND);
         recovery += wait(&mut instance, SECOND, |it| it.decided().is_some());
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft_core::status::PeerState;
 use raft_core::{Config, Index, Raft, Request, Role};
-use testkit::links::{Links, Shape, Sharing};
+use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
@@ -31,7 +31,7 @@ struct Case {
 }
 
 impl Case {
-    fn start(self) -> Links<Raft<Row>> {
+    fn start(self) -> Network<Raft<Row>> {
         let [heartbeat, election] = self.timeouts.map(Duration::from_millis);
         // Each row is an append, and a long link holds more than the default window of those.
         let is_long = self.shape.latency > Duration::from_millis(20);
@@ -48,11 +48,11 @@ impl Case {
         cluster.crash(LAGGING, 0).unwrap();
         cluster.wake(FIRST_LEADER).unwrap();
         cluster.deliver_all().unwrap();
-        Links::new(cluster, self.shape, message_bytes)
+        Network::on_links(cluster, self.shape, message_bytes)
     }
 
     /// Proposes one row, waits until the next is due, and takes the snapshots that are due.
-    fn write(self, links: &mut Links<Raft<Row>>) {
+    fn write(self, links: &mut Network<Raft<Row>>) {
         let id = RequestId(0);
         links.request(FIRST_LEADER, Request::Propose { id, command: Row(ROW_BYTES) }).unwrap();
         let copies = if self.shape.sharing == Sharing::Sender { 2 } else { 1 };
@@ -78,7 +78,7 @@ impl Case {
         let outage_bytes =
             (2 * KEPT_BYTES).next_multiple_of(self.interval_bytes) + self.interval_bytes;
         (10..outage_bytes / ROW_BYTES).for_each(|_| self.write(&mut links));
-        links.restart(LAGGING).unwrap();
+        links.restart(LAGGING);
 
         // The backlog shrinks by a quarter of what is written.
         let backlog_bytes = 2 * self.state_bytes + self.interval_bytes + IN_FLIGHT_BYTES;

@@ -2,14 +2,15 @@
 //!
 //! With `--nocapture`, each case prints its figures.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::mem;
 use std::time::Duration;
 
 use stores::eventual::{Config, EventualStore, Message, Request};
+use testkit::network::Network;
 use transport::cluster::Cluster;
 use transport::environment::{Choose, Seeded};
-use transport::{Bytes, Input, NodeId, RequestId};
+use transport::{Bytes, NodeId, RequestId};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const TICK: Duration = Duration::from_millis(50);
@@ -24,20 +25,12 @@ struct Stalls {
     ticks_max: u64,
 }
 
-/// A link that keeps its messages in order during a stall, as TCP does.
-#[derive(Default)]
-struct Link {
-    queue: VecDeque<Message>,
-    stalled_until: u64,
-}
-
 /// Three replicas with the default configuration. A message takes at least one tick.
-struct Network {
-    cluster: Cluster<EventualStore>,
-    links: BTreeMap<(NodeId, NodeId), Link>,
+struct Replicas {
+    network: Network<EventualStore>,
+    /// The tick at which each link resumes. It keeps its messages in order meanwhile, as TCP does.
+    stalled_until: BTreeMap<(NodeId, NodeId), u64>,
     stalls: Option<Stalls>,
-    /// Whether the link between the first and the last node is down.
-    is_cut: bool,
     random: Seeded,
     tick: u64,
     /// The pages that contained versions, and those of them whose receiver had every key already.
@@ -45,15 +38,14 @@ struct Network {
     duplicate_pages: usize,
 }
 
-impl Network {
+impl Replicas {
     fn new(seed: u64) -> Self {
         let cluster = Cluster::new(NODES, |id| Config::new(id, NODES).unwrap()).with_seed(seed);
         let pairs = NODES.into_iter().flat_map(|from| NODES.map(|to| (from, to)));
         Self {
-            cluster: cluster.start().unwrap(),
-            links: pairs.map(|pair| (pair, Link::default())).collect(),
+            network: Network::routed(cluster.start().unwrap(), |_, now| vec![now + TICK]),
+            stalled_until: pairs.map(|pair| (pair, 0)).collect(),
             stalls: None,
-            is_cut: false,
             random: Seeded::new(seed),
             tick: 0,
             pages: 0,
@@ -66,8 +58,8 @@ impl Network {
         let key = Bytes::from(format!("{:x}", self.random.choose(u64::MAX)));
         let context = Default::default();
         let put = Request::Put { id: RequestId(0), key: key.clone(), value: "v".into(), context };
-        self.cluster.request(node, put).unwrap();
-        self.cluster.take_events(node);
+        self.network.request(node, put).unwrap();
+        self.network.take_events(node);
         key
     }
 
@@ -79,82 +71,89 @@ impl Network {
 
     /// Writes keys that reach the second node at once, and that the last one misses.
     fn put_missed_keys(&mut self, keys: usize) {
-        let in_flight = mem::take(&mut self.cluster.wire);
+        let in_flight = mem::take(&mut self.network.wire);
         (0..keys).for_each(|_| drop(self.put(NODES[0])));
-        self.cluster.wire.retain(|envelope| envelope.target != NODES[2]);
-        self.cluster.deliver_all().unwrap();
-        self.cluster.wire = in_flight;
+        self.network.wire.retain(|envelope| envelope.target != NODES[2]);
+        self.network.deliver_all().unwrap();
+        self.network.wire = in_flight;
     }
 
+    /// Executes the arrivals and timers of one tick, all at its end.
     fn advance(&mut self) {
         self.tick += 1;
-        self.cluster.advance(TICK);
-        for envelope in self.cluster.wire.drain(..) {
-            if !self.is_cut || envelope.source.0.abs_diff(envelope.target.0) != 2 {
-                let link = self.links.get_mut(&(envelope.source, envelope.target)).unwrap();
-                link.queue.push_back(envelope.message);
+        self.network.act(|_| Ok(()));
+        self.network.advance(TICK);
+        self.hold_stalled_messages();
+
+        let now = self.network.now();
+        loop {
+            self.count_next_page();
+            if !self.network.execute_next(now) {
+                return;
             }
         }
+    }
 
-        for (&(from, to), link) in &mut self.links {
+    fn hold_stalled_messages(&mut self) {
+        for stalled_until in self.stalled_until.values_mut() {
             if let Some(Stalls { period, ticks_max }) = self.stalls
-                && self.tick > link.stalled_until
+                && self.tick > *stalled_until
                 && self.random.choose(period) == 0
             {
-                link.stalled_until = self.tick + self.random.choose(ticks_max);
-            }
-            if self.tick < link.stalled_until {
-                continue;
-            }
-
-            for message in link.queue.drain(..) {
-                if let Message::Versions { items, .. } = &message
-                    && items.iter().any(|item| !item.versions.is_unwritten())
-                {
-                    let store = self.cluster.running(to).unwrap();
-                    let is_duplicate = items.iter().all(|it| store.versions(&it.key).is_some());
-                    self.pages += 1;
-                    self.duplicate_pages += usize::from(is_duplicate);
-                }
-                self.cluster.step(to, Input::Message { from, message }).unwrap();
+                *stalled_until = self.tick + self.random.choose(ticks_max);
             }
         }
 
-        for node in NODES {
-            if self.cluster.nodes()[&node].deadline().is_some_and(|due| due <= self.cluster.now()) {
-                self.cluster.wake(node).unwrap();
-            }
+        let next_tick = self.network.now() + TICK;
+        for ((arrival, number), envelope) in mem::take(&mut self.network.in_flight) {
+            let is_stalled = self.tick < self.stalled_until[&(envelope.source, envelope.target)];
+            let arrival = if is_stalled { next_tick } else { arrival };
+            self.network.in_flight.insert((arrival, number), envelope);
+        }
+    }
+
+    /// Counts the next message if it is a page of versions that arrives now.
+    fn count_next_page(&mut self) {
+        if let Some((&(arrival, _), envelope)) = self.network.in_flight.first_key_value()
+            && arrival <= self.network.now()
+            && let Message::Versions { items, .. } = &envelope.message
+            && items.iter().any(|item| !item.versions.is_unwritten())
+        {
+            let store = self.network.running(envelope.target).unwrap();
+            let is_duplicate = items.iter().all(|it| store.versions(&it.key).is_some());
+            self.pages += 1;
+            self.duplicate_pages += usize::from(is_duplicate);
         }
     }
 
     fn is_everywhere(&self, key: &Bytes) -> bool {
-        NODES.iter().all(|&node| self.cluster.running(node).unwrap().versions(key).is_some())
+        NODES.iter().all(|&node| self.network.running(node).unwrap().versions(key).is_some())
     }
 }
 
 /// The mean time in seconds that a write takes to reach all replicas while one link is down, ten
 /// quiet minutes after a minute with these stalls.
 fn relay_seconds(seed: u64, stalls: Option<Stalls>) -> f64 {
-    let mut network = Network::new(seed);
-    network.stalls = stalls;
+    let mut replicas = Replicas::new(seed);
+    replicas.stalls = stalls;
     for _ in 0..MINUTE {
-        network.put_if_due();
-        network.advance();
+        replicas.put_if_due();
+        replicas.advance();
     }
-    network.stalls = None;
-    (0..10 * MINUTE).for_each(|_| network.advance());
+    replicas.stalls = None;
+    (0..10 * MINUTE).for_each(|_| replicas.advance());
 
-    network.is_cut = true;
+    replicas.network.cut(NODES[0], NODES[2]);
     let mut open = Vec::new();
     let mut writes = 0;
     let mut waited_ticks = 0;
     for _ in 0..MINUTE {
-        if let Some(key) = network.put_if_due() {
+        if let Some(key) = replicas.put_if_due() {
             open.push(key);
             writes += 1;
         }
-        network.advance();
-        open.retain(|key| !network.is_everywhere(key));
+        replicas.advance();
+        open.retain(|key| !replicas.is_everywhere(key));
         waited_ticks += open.len();
     }
     waited_ticks as f64 / f64::from(writes) / SECOND as f64
@@ -174,14 +173,14 @@ fn duplicate_share(stalls: Stalls, period: u64) -> f64 {
     let mut pages = 0;
     let mut duplicate_pages = 0;
     for seed in 0..40 {
-        let mut network = Network::new(seed);
-        network.stalls = Some(stalls);
+        let mut replicas = Replicas::new(seed);
+        replicas.stalls = Some(stalls);
         for _ in 0..12 {
-            network.put_missed_keys(500);
-            (0..period).for_each(|_| network.advance());
+            replicas.put_missed_keys(500);
+            (0..period).for_each(|_| replicas.advance());
         }
-        pages += network.pages;
-        duplicate_pages += network.duplicate_pages;
+        pages += replicas.pages;
+        duplicate_pages += replicas.duplicate_pages;
     }
     println!(
         "{stalls:?}, a repair every {} s: {duplicate_pages} of {pages} pages",

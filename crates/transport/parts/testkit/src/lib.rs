@@ -4,8 +4,6 @@ pub mod fixture;
 
 pub mod graphs;
 
-pub mod links;
-
 pub mod load;
 
 pub mod network;

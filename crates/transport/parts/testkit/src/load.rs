@@ -1,6 +1,7 @@
 //! Load tests of a healthy replicated service, in simulated time.
 //!
-//! A [`Testbed`] runs the nodes of a [`Subject`] on [`Links`] with the send queue of `runtime`. The
+//! A [`Testbed`] runs the nodes of a [`Subject`] on [links](Network::on_links) with the send queue of
+//! `runtime`. The
 //! bottleneck is the links, the disks or the state machine. Clients offer requests at a fixed rate,
 //! whatever the responses, and repeat a request twice after an unknown outcome or a timeout.
 //!
@@ -18,7 +19,7 @@ use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec, FrameError};
 use transport::{NodeId, Process, Recover, RequestId, Time};
 
-use crate::links::{Links, SendQueue, Shape, Sharing};
+use crate::network::{Network, SendQueue, Shape, Sharing};
 use host::{Host, HostConfig};
 
 /// Clients and disks act at this interval.
@@ -30,7 +31,7 @@ const ATTEMPTS_MAX: u32 = 3;
 /// A replicated service under test.
 pub trait Subject: 'static {
     /// One of its nodes.
-    type Node: Recover<Message: Serialize, Record: Clone + Serialize>;
+    type Node: Recover<Message: Clone + Serialize, Record: Clone + Serialize>;
 
     /// The default timeout of a request.
     const REQUEST_TIMEOUT: Duration;
@@ -198,7 +199,7 @@ pub struct Load {
 pub struct Testbed<S: Subject> {
     subject: S,
     hardware: Hardware,
-    links: Links<Host<S::Node>>,
+    links: Network<Host<S::Node>>,
     /// The first leader, and then the other nodes.
     roles: Vec<NodeId>,
     first_term: u64,
@@ -238,7 +239,7 @@ impl<S: Subject> Testbed<S> {
 
         let latency = hardware.round_trip / 2;
         let shape = Shape { latency, ..Shape::new(Sharing::Separate, hardware.mbit_per_second) };
-        let links = Links::new(cluster, shape, encoded_bytes).with_send_queue(S::SEND_QUEUE);
+        let links = Network::on_links(cluster, shape, encoded_bytes).with_send_queue(S::SEND_QUEUE);
         let mut testbed = Self {
             subject,
             hardware,
@@ -291,7 +292,7 @@ impl<S: Subject> Testbed<S> {
     }
 
     /// The links, for example to lose a message.
-    pub const fn links(&mut self) -> &mut Links<Host<S::Node>> {
+    pub const fn links(&mut self) -> &mut Network<Host<S::Node>> {
         &mut self.links
     }
 

@@ -1,24 +1,48 @@
-//! A [`Cluster`] with delayed, lost and duplicated messages, and slow disks.
+//! A [`Cluster`] on a timed network: delayed, lost and duplicated messages, limited bandwidth, and
+//! slow disks.
 //!
-//! Time jumps from event to event. An event is a message arrival, an fsync completion or a timer.
-//! Simultaneous events are executed in that order.
+//! | state of a message | until | lost if |
+//! |---|---|---|
+//! | sent | the next event, or [`Network::act`] | [`Network::drop_if`] selects it. On links also if its target is down, or the send queue is full |
+//! | queued, only [on links](Network::on_links) | its last byte is transmitted | [`Network::stop`] stops its source or target |
+//! | in flight | its delay has passed | the faults or the route lose it; on arrival, its route is cut or its target is down |
+//!
+//! Time jumps from event to event. An event is the end of a transmission, an arrival, the end of an
+//! fsync, or a timer. Simultaneous events are executed in that order.
+
+mod links;
+mod queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
-use std::{fmt, mem};
+use std::{fmt, iter};
 
 use transport::cluster::{Cluster, ClusterError, Monitor};
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
 use transport::{NodeId, Recover, Time};
 
+use links::{LinkId, Links};
+pub use links::{Shape, Sharing};
+pub use queue::SendQueue;
+
+/// More consecutive events at one instant mean that a timer never stops firing.
+const SIMULTANEOUS_EVENTS_MAX: u32 = 1_000_000;
+
 /// How long a message for a paused node waits before the next attempt to deliver it.
 const PAUSED_RETRY_NS: u64 = 1_000_000;
 
-/// A cluster on a faulty network. Tests may change the public fields at any time.
-pub struct Network<P: Recover, M> {
+/// A cluster on a timed network. Tests may change the public fields at any time.
+///
+/// It dereferences to the [`Cluster`] for requests, events, processes, disks and cuts. The
+/// cluster's own ways to deliver messages, such as `settle` and `run`, bypass the network.
+pub struct Network<P: Recover, M = ()> {
     cluster: Cluster<P, M>,
+    is_dropped: Filter<P::Message>,
+    links: Option<Links<P::Message>>,
+    /// Replaces the random delays, losses and duplicates.
+    route: Option<Route<P::Message>>,
     /// The messages in flight, by arrival time and sequence number.
     pub in_flight: BTreeMap<(Time, u64), Envelope<P::Message>>,
     messages_sent: u64,
@@ -34,32 +58,30 @@ pub struct Network<P: Recover, M> {
     pub loss_per_mille: u64,
     /// The probability that a message is duplicated.
     pub repeat_per_mille: u64,
-    /// The duration of an fsync. With `None`, disks hang.
+    /// The duration of an fsync, if the cluster does not sync at once. With `None`, disks hang.
     pub sync_after: Option<Duration>,
+    simultaneous_events: u32,
 }
+
+type Filter<T> = Box<dyn FnMut(&Envelope<T>) -> bool>;
+type Route<T> = Box<dyn FnMut(&Envelope<T>, Time) -> Vec<Time>>;
 
 #[derive(Clone, Copy)]
 enum Event {
-    Message,
+    Transmitted(LinkId),
+    Arrival,
     Sync(NodeId),
     Timer(NodeId),
 }
 
 impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
-    /// Starts all nodes of the cluster, on a network that only delays messages.
+    /// Starts all nodes of the cluster, with slow disks, on a network that only delays messages.
     pub fn start(mut cluster: Cluster<P, M>, seed: u64) -> Self {
         cluster.sync_at_once(false);
         let mut network = Self {
-            cluster: cluster.with_seed(seed),
-            in_flight: BTreeMap::new(),
-            messages_sent: 0,
-            syncs: BTreeMap::new(),
             random: Seeded::new(seed),
-            paused: BTreeSet::new(),
-            delay_max_ns: 2_000_000,
-            loss_per_mille: 0,
-            repeat_per_mille: 0,
             sync_after: Some(Duration::from_micros(100)),
+            ..Self::new(cluster.with_seed(seed))
         };
         for id in network.ids() {
             network.restart(id);
@@ -67,11 +89,69 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         network
     }
 
+    /// Connects a cluster in any state, and starts no node. `route` gives the arrival time of each
+    /// copy of a message that is sent at the given time.
+    pub fn routed(
+        cluster: Cluster<P, M>,
+        route: impl FnMut(&Envelope<P::Message>, Time) -> Vec<Time> + 'static,
+    ) -> Self {
+        Self { route: Some(Box::new(route)), ..Self::new(cluster) }
+    }
+
+    /// Connects a cluster in any state by FIFO links with limited bandwidth, and starts no node.
+    /// `size` gives the bytes of a message, including its headers.
+    pub fn on_links(
+        cluster: Cluster<P, M>,
+        shape: Shape,
+        size: impl Fn(&P::Message) -> usize + 'static,
+    ) -> Self {
+        let network = Self::routed(cluster, move |_, now| vec![now + shape.latency]);
+        Self { links: Some(Links::new(shape, size)), ..network }
+    }
+
+    /// Gives each link the send queue of `runtime`, with its default limit.
+    #[must_use]
+    pub fn with_send_queue(mut self, send_queue: SendQueue<P::Message>) -> Self {
+        self.links_mut().set_send_queue(send_queue);
+        self
+    }
+
+    fn new(cluster: Cluster<P, M>) -> Self {
+        Self {
+            cluster,
+            is_dropped: Box::new(|_| false),
+            links: None,
+            route: None,
+            in_flight: BTreeMap::new(),
+            messages_sent: 0,
+            syncs: BTreeMap::new(),
+            random: Seeded::new(0),
+            paused: BTreeSet::new(),
+            delay_max_ns: 2_000_000,
+            loss_per_mille: 0,
+            repeat_per_mille: 0,
+            sync_after: None,
+            simultaneous_events: 0,
+        }
+    }
+
     /// Applies an action to the cluster, and schedules the messages and fsyncs that it causes.
     pub fn act(&mut self, action: impl FnOnce(&mut Cluster<P, M>) -> Result<(), ClusterError>) {
         action(&mut self.cluster).unwrap();
-        self.schedule_messages();
-        self.schedule_syncs();
+        self.schedule();
+    }
+
+    /// Drops the messages sent from now on that `filter` selects, before they use any bandwidth.
+    /// The filter sees each message once, and replaces the previous filter.
+    pub fn drop_if(&mut self, filter: impl FnMut(&Envelope<P::Message>) -> bool + 'static) {
+        self.schedule();
+        self.is_dropped = Box::new(filter);
+    }
+
+    /// Changes the rate of all links, also for the bytes that are already queued.
+    pub fn set_rate(&mut self, mbit_per_second: u64) {
+        let now = self.now();
+        self.links_mut().set_rate(mbit_per_second, now);
     }
 
     /// Returns `true` with probability `per_mille / 1000`.
@@ -92,6 +172,16 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         self.act(|cluster| cluster.crash(id, kept));
     }
 
+    /// Crashes a node without losing a record, and discards the queued messages from and to it, as
+    /// closed connections do.
+    pub fn stop(&mut self, id: NodeId) {
+        self.schedule();
+        self.cluster.crash(id, usize::MAX).unwrap();
+
+        let now = self.now();
+        self.links_mut().disconnect(id, now);
+    }
+
     /// Makes a node's records durable, and releases the outputs that waited for them.
     pub fn sync(&mut self, id: NodeId) {
         self.syncs.remove(&id);
@@ -100,6 +190,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
 
     /// Executes the next event. If there is none until `end`, advances to `end` and returns false.
     pub fn execute_next(&mut self, end: Time) -> bool {
+        self.schedule();
         let Some((time, event)) = self.next_event().filter(|&(time, _)| time <= end) else {
             self.advance_to(end);
             return false;
@@ -107,7 +198,11 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
 
         self.advance_to(time);
         match event {
-            Event::Message => self.deliver_first(),
+            Event::Transmitted(id) => {
+                let envelope = self.links_mut().finish(id, time);
+                self.propagate(envelope);
+            }
+            Event::Arrival => self.deliver_first(),
             Event::Sync(id) => self.sync(id),
             Event::Timer(id) => self.act(|cluster| cluster.wake(id)),
         }
@@ -118,6 +213,47 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
     pub fn run_for(&mut self, duration: Duration) {
         let end = self.now() + duration;
         while self.execute_next(end) {}
+    }
+
+    /// Executes events until `holds`, which may also act as a client. Returns the time taken, or
+    /// `None` after `limit`.
+    #[must_use]
+    pub fn time_until(
+        &mut self,
+        limit: Duration,
+        mut holds: impl FnMut(&mut Self) -> bool,
+    ) -> Option<Duration> {
+        let start = self.now();
+        while !holds(self) {
+            if !self.execute_next(start + limit) {
+                return None;
+            }
+        }
+        Some(self.now().since(start))
+    }
+
+    /// The bytes of all messages sent on links up to the last event, including the lost ones.
+    #[must_use]
+    pub fn sent_bytes(&self) -> usize {
+        self.sent_bytes_where(|_, _| true)
+    }
+
+    /// The part of [`sent_bytes`](Self::sent_bytes) with a selected source and target.
+    pub fn sent_bytes_where(&self, selects: impl Fn(NodeId, NodeId) -> bool) -> usize {
+        let routes = self.links().sent_bytes.iter();
+        routes.filter(|&(&(source, target), _)| selects(source, target)).map(|(_, it)| it).sum()
+    }
+
+    /// The bytes of the messages that are not yet completely transmitted.
+    #[must_use]
+    pub fn queued_bytes(&self) -> usize {
+        self.links().queued_bytes()
+    }
+
+    /// The number of messages that a full [send queue](Self::with_send_queue) has dropped.
+    #[must_use]
+    pub fn overflows(&self) -> u64 {
+        self.links().overflows
     }
 
     /// All nodes, including those that are down.
@@ -132,18 +268,48 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         self.process(id).is_some()
     }
 
-    fn schedule_messages(&mut self) {
-        for envelope in mem::take(&mut self.cluster.wire) {
-            let copies = if self.happens(self.repeat_per_mille) { 2 } else { 1 };
-            for _ in 0..copies {
-                if self.happens(self.loss_per_mille) {
-                    continue;
-                }
-                let arrival = self.now().plus_nanos(1 + self.random.choose(self.delay_max_ns));
-                self.messages_sent += 1;
-                self.in_flight.insert((arrival, self.messages_sent), envelope.clone());
+    fn links(&self) -> &Links<P::Message> {
+        self.links.as_ref().expect("a network on links")
+    }
+
+    fn links_mut(&mut self) -> &mut Links<P::Message> {
+        self.links.as_mut().expect("a network on links")
+    }
+
+    fn schedule(&mut self) {
+        while let Some(envelope) = self.cluster.wire.pop_front() {
+            let is_dropped = (self.is_dropped)(&envelope);
+            if let Some(links) = &mut self.links {
+                let is_refused = self.cluster.process(envelope.target).is_none();
+                links.send(envelope, is_dropped || is_refused, self.cluster.now());
+            } else if !is_dropped {
+                self.propagate(envelope);
             }
         }
+        self.schedule_syncs();
+    }
+
+    /// Puts the copies of a message in flight.
+    fn propagate(&mut self, envelope: Envelope<P::Message>) {
+        let arrivals = match &mut self.route {
+            Some(route) => route(&envelope, self.cluster.now()),
+            None => self.random_arrivals(),
+        };
+        for (copy, arrival) in iter::repeat_n(envelope, arrivals.len()).zip(arrivals) {
+            self.messages_sent += 1;
+            self.in_flight.insert((arrival, self.messages_sent), copy);
+        }
+    }
+
+    fn random_arrivals(&mut self) -> Vec<Time> {
+        let copies = if self.happens(self.repeat_per_mille) { 2 } else { 1 };
+        let mut arrivals = Vec::new();
+        for _ in 0..copies {
+            if !self.happens(self.loss_per_mille) {
+                arrivals.push(self.now().plus_nanos(1 + self.random.choose(self.delay_max_ns)));
+            }
+        }
+        arrivals
     }
 
     fn schedule_syncs(&mut self) {
@@ -162,19 +328,24 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         if self.paused.contains(&envelope.target) {
             self.in_flight.insert((arrival.plus_nanos(PAUSED_RETRY_NS), number), envelope);
         } else {
-            self.wire.push_back(envelope);
+            self.wire.push_front(envelope);
             self.act(|cluster| cluster.deliver(0));
         }
     }
 
     fn advance_to(&mut self, time: Time) {
         let duration = time.since(self.now());
+        self.simultaneous_events =
+            if duration.is_zero() { self.simultaneous_events + 1 } else { 0 };
+        assert!(self.simultaneous_events < SIMULTANEOUS_EVENTS_MAX, "a livelock at {time:?}");
         self.advance(duration);
     }
 
     fn next_event(&self) -> Option<(Time, Event)> {
         let is_active = |id: &NodeId| !self.paused.contains(id);
-        let message = self.in_flight.keys().next().map(|&(time, _)| (time, Event::Message));
+        let ends = self.links.iter().flat_map(Links::ends);
+        let ends = ends.map(|(time, id)| (time, Event::Transmitted(id)));
+        let arrival = self.in_flight.keys().next().map(|&(time, _)| (time, Event::Arrival));
         let syncs = self.syncs.iter().filter(|(id, _)| is_active(id));
         let syncs = syncs.map(|(&id, &time)| (time, Event::Sync(id)));
         let nodes = self.nodes().iter().filter(|(id, _)| is_active(id));
@@ -182,7 +353,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
             .filter_map(|(&id, node)| Some((node.deadline()?.max(self.now()), Event::Timer(id))));
 
         // `min_by_key` returns the first minimum, so ties are broken in this order.
-        message.into_iter().chain(syncs).chain(timers).min_by_key(|&(time, _)| time)
+        ends.chain(arrival).chain(syncs).chain(timers).min_by_key(|&(time, _)| time)
     }
 }
 
@@ -205,3 +376,6 @@ impl<P: Recover, M> fmt::Debug for Network<P, M> {
         f.debug_struct("Network").field("cluster", &self.cluster).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests;

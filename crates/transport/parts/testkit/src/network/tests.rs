@@ -38,18 +38,18 @@ impl Recover for Probe {
 }
 
 /// Three nodes, between which a transmission takes 10 ms.
-fn links(sharing: Sharing) -> Links<Probe> {
+fn links(sharing: Sharing) -> Network<Probe> {
     let cluster = Cluster::new((0..3).map(NodeId), |_| ()).start().unwrap();
-    Links::new(cluster, Shape::new(sharing, 8), |()| 10_000)
+    Network::on_links(cluster, Shape::new(sharing, 8), |()| 10_000)
 }
 
-fn send(links: &mut Links<Probe>, routes: &[(u32, u32)]) {
+fn send(links: &mut Network<Probe>, routes: &[(u32, u32)]) {
     for &(source, target) in routes {
         links.request(NodeId(source), NodeId(target)).unwrap();
     }
 }
 
-fn arrivals(links: &mut Links<Probe>) -> Vec<u128> {
+fn arrivals(links: &mut Network<Probe>) -> Vec<u128> {
     links.run_for(Duration::from_secs(1));
     (0..3).flat_map(|id| links.take_events(NodeId(id))).collect()
 }

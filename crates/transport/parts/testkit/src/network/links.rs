@@ -1,0 +1,213 @@
+//! FIFO links with limited bandwidth.
+//!
+//! A link transmits one message at a time, and queues the others without a limit, so a protocol
+//! that sends too much delays itself. With a [`SendQueue`], it has the priorities and limits of
+//! `runtime` instead. Messages only declare their size.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+use std::{fmt, mem};
+
+use transport::network::Envelope;
+use transport::{NodeId, Time};
+
+use super::queue::{Frame, Queue, SendQueue, has_reserve};
+
+/// Which messages share a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sharing {
+    /// Each ordered pair of nodes has a link.
+    Separate,
+    /// Each node has one link for all that it sends.
+    Sender,
+    /// Each node has one link for all that it receives.
+    Receiver,
+    /// One link carries all messages.
+    All,
+}
+
+/// The topology and speed of a network.
+#[derive(Clone, Copy, Debug)]
+pub struct Shape {
+    /// Which messages share a link.
+    pub sharing: Sharing,
+    /// The rate of each link.
+    pub mbit_per_second: u64,
+    /// The time from the end of a transmission to the arrival.
+    pub latency: Duration,
+}
+
+impl Shape {
+    /// Links with a latency of 1 ms.
+    #[must_use]
+    pub const fn new(sharing: Sharing, mbit_per_second: u64) -> Self {
+        Self { sharing, mbit_per_second, latency: Duration::from_millis(1) }
+    }
+
+    /// Every kind of sharing, at 5, 20 and 100 Mbit/s.
+    pub fn matrix() -> impl Iterator<Item = Self> {
+        [Sharing::Separate, Sharing::Sender, Sharing::Receiver, Sharing::All]
+            .into_iter()
+            .flat_map(|sharing| [5, 20, 100].map(|rate| Self::new(sharing, rate)))
+    }
+
+    /// How long one link takes to transmit this many bytes.
+    #[must_use]
+    pub const fn time_for(self, bytes: usize) -> Duration {
+        Duration::from_nanos((bytes as u64 * 8_000).div_ceil(self.mbit_per_second))
+    }
+
+    const fn link(self, source: NodeId, target: NodeId) -> LinkId {
+        match self.sharing {
+            Sharing::Separate => LinkId::Between(source, target),
+            Sharing::Sender => LinkId::From(source),
+            Sharing::Receiver => LinkId::To(target),
+            Sharing::All => LinkId::Only,
+        }
+    }
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?} at {} Mbit/s", self.sharing, self.mbit_per_second)
+    }
+}
+
+/// The links of a network, and the messages that wait for them.
+pub(super) struct Links<T> {
+    shape: Shape,
+    size: Box<dyn Fn(&T) -> usize>,
+    send_queue: Option<SendQueue<T>>,
+    /// The number of messages that a full send queue has dropped.
+    pub(super) overflows: u64,
+    /// The links that are transmitting.
+    busy: BTreeMap<LinkId, Link<T>>,
+    /// By source and target.
+    pub(super) sent_bytes: BTreeMap<(NodeId, NodeId), usize>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum LinkId {
+    Between(NodeId, NodeId),
+    From(NodeId),
+    To(NodeId),
+    Only,
+}
+
+struct Link<T> {
+    /// The message in transmission.
+    first: Frame<T>,
+    queue: Queue<T>,
+    /// When the transmission of the first message ends.
+    first_ends: Time,
+}
+
+impl<T> Links<T> {
+    pub(super) fn new(shape: Shape, size: impl Fn(&T) -> usize + 'static) -> Self {
+        Self {
+            shape,
+            size: Box::new(size),
+            send_queue: None,
+            overflows: 0,
+            busy: BTreeMap::new(),
+            sent_bytes: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn set_send_queue(&mut self, send_queue: SendQueue<T>) {
+        assert_eq!(self.shape.sharing, Sharing::Separate, "each peer has its own send queue");
+        self.send_queue = Some(send_queue);
+    }
+
+    pub(super) fn set_rate(&mut self, mbit_per_second: u64, now: Time) {
+        for link in self.busy.values_mut() {
+            let left_ns = link.first_ends.since(now).as_nanos() as u64;
+            link.first_ends =
+                now.plus_nanos(left_ns * self.shape.mbit_per_second / mbit_per_second);
+        }
+        self.shape.mbit_per_second = mbit_per_second;
+    }
+
+    /// Counts a message as sent, and queues it unless it is lost.
+    pub(super) fn send(&mut self, envelope: Envelope<T>, is_lost: bool, now: Time) {
+        let Envelope { source, target, .. } = envelope;
+        let bytes = (self.size)(&envelope.message);
+        *self.sent_bytes.entry((source, target)).or_default() += bytes;
+        if is_lost {
+            return;
+        }
+
+        let id = self.shape.link(source, target);
+        let Some((frame, is_bulk)) = self.admit(id, Frame { envelope, bytes }) else {
+            self.overflows += 1;
+            return;
+        };
+        match self.busy.get_mut(&id) {
+            Some(link) => link.queue.push(frame, is_bulk),
+            None => self.begin_frame(id, frame, Queue::new(), now),
+        }
+    }
+
+    /// Ends the transmission on a link, and returns its message.
+    pub(super) fn finish(&mut self, id: LinkId, now: Time) -> Envelope<T> {
+        let Link { first, queue, .. } = self.busy.remove(&id).unwrap();
+        self.transmit(id, queue, now);
+        first.envelope
+    }
+
+    /// Discards the messages from and to a node, as closed connections do.
+    pub(super) fn disconnect(&mut self, node: NodeId, now: Time) {
+        let survives = |it: &Envelope<T>| it.source != node && it.target != node;
+        for (id, mut link) in mem::take(&mut self.busy) {
+            let first_survives = survives(&link.first.envelope);
+            link.queue.retain(survives);
+            if first_survives {
+                self.busy.insert(id, link);
+            } else {
+                self.transmit(id, link.queue, now);
+            }
+        }
+    }
+
+    /// When each transmission in progress ends.
+    pub(super) fn ends(&self) -> impl Iterator<Item = (Time, LinkId)> {
+        self.busy.iter().map(|(&id, link)| (link.first_ends, id))
+    }
+
+    pub(super) fn queued_bytes(&self) -> usize {
+        self.busy.values().map(|link| link.first.bytes + link.queue.bytes()).sum()
+    }
+
+    /// What the send queue of a link accepts for a frame, if anything, and whether that is bulk.
+    fn admit(&self, id: LinkId, mut frame: Frame<T>) -> Option<(Frame<T>, bool)> {
+        let (Some(send_queue), Some(link)) = (&self.send_queue, self.busy.get(&id)) else {
+            return Some((frame, false));
+        };
+        let Envelope { source, message, .. } = &mut frame.envelope;
+        let is_bulk = (send_queue.is_bulk)(message);
+        if link.queue.has_room(is_bulk, frame.bytes) {
+            return Some((frame, is_bulk));
+        }
+
+        if let Some(substitute) = (send_queue.substitute)(message) {
+            frame.bytes = (self.size)(&substitute);
+            *message = substitute;
+            return self.admit(id, frame);
+        }
+        let own = self.busy.values().filter(|it| it.first.envelope.source == *source);
+        let is_kept = (send_queue.is_response)(message) && has_reserve(own.map(|it| &it.queue));
+        is_kept.then_some((frame, is_bulk))
+    }
+
+    /// Begins to transmit `queue` on an idle link.
+    fn transmit(&mut self, id: LinkId, mut queue: Queue<T>, now: Time) {
+        if let Some(first) = queue.pop() {
+            self.begin_frame(id, first, queue, now);
+        }
+    }
+
+    fn begin_frame(&mut self, id: LinkId, first: Frame<T>, queue: Queue<T>, now: Time) {
+        let first_ends = now + self.shape.time_for(first.bytes);
+        self.busy.insert(id, Link { first, queue, first_ends });
+    }
+}
