@@ -227,7 +227,8 @@ fn compiles_redb() -> bool {
 
 /// Runs every protocol on slow links, for `cargo xtask integration`.
 pub(crate) fn slow_links(workspace: &Workspace) -> Result<bool, String> {
-    let selection = with(Vec::new(), &["--package=stores", "--test=links"]);
+    let selection =
+        with(Vec::new(), &["--package=stores", "--package=concord-campaigns", "--test=links"]);
     shell::show(Runner::find(workspace).command(workspace, Some("long"), &selection))
 }
 

@@ -57,7 +57,7 @@ fn learn(net: &mut Net, node: NodeId) {
 fn replace_disk(net: &mut Net, node: NodeId) {
     net.replace_disk(node, []).unwrap();
     net.configure(node, config(node).replaces_lost_disk(true)).unwrap();
-    net.restart(node);
+    net.start_again(node);
 }
 
 /// A cluster whose last node has missed the decision.
@@ -66,7 +66,7 @@ fn lagging(shape: Shape) -> Net {
     net.stop(LAST);
     propose(&mut net, PROPOSER);
     net.settle().unwrap();
-    net.restart(LAST);
+    net.start_again(LAST);
     net
 }
 
@@ -222,7 +222,7 @@ fn quick_transfer_ends_hold() {
 
     // The proposer returns, sends its proposal again, and crashes again.
     net.drop_if(|envelope| matches!(envelope.message, Message::Accepted { .. }));
-    net.restart(PROPOSER);
+    net.start_again(PROPOSER);
     propose(&mut net, PROPOSER);
     net.run_for(Duration::from_millis(20));
     net.stop(PROPOSER);

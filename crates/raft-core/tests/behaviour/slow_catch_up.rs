@@ -60,7 +60,7 @@ fn star(nodes: u32, shape: Shape, is_compacted: bool) -> Net {
     let mut net = lagging(nodes, shape, is_compacted);
     net.drop_if(|it| it.source != LAGGING && it.target != LAGGING);
     net.run_for(SECOND);
-    net.restart(LAGGING);
+    net.start_again(LAGGING);
     net
 }
 
@@ -126,7 +126,7 @@ fn receiver_keeps_leader_during_slow_chunk() {
 fn slow_start_leaves_room_for_heartbeats() {
     for is_compacted in [false, true] {
         let mut net = lagging(5, Shape::new(Sharing::Sender, 100), is_compacted);
-        net.restart(LAGGING);
+        net.start_again(LAGGING);
         chunks_to_catch_up(&mut net);
         assert_eq!(net.running(LAGGING).unwrap().term(), Term(1));
     }
@@ -138,7 +138,7 @@ fn slow_start_fills_long_fast_link() {
     for is_compacted in [false, true] {
         let mut net =
             lagging(3, Shape { latency, ..Shape::new(Sharing::Separate, 10_000) }, is_compacted);
-        net.restart(LAGGING);
+        net.start_again(LAGGING);
         let round_trips = CHUNKS as u32 * 2 / 3;
         assert!(net.time_until(2 * latency * round_trips, has_state).is_some());
     }
@@ -161,7 +161,7 @@ fn one_stall_is_not_mistaken_for_slow_link() {
 #[test]
 fn transfer_on_shared_uplink_ends_elections() {
     let mut net = lagging(5, Shape::new(Sharing::All, 20), true);
-    net.restart(LAGGING);
+    net.start_again(LAGGING);
     let chunks = chunks_to_catch_up(&mut net);
     assert!(chunks <= 2 * CHUNKS, "{chunks}");
 

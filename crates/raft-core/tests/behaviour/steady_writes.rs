@@ -94,7 +94,7 @@ fn after_outage(count: u64) -> Net {
     let mut net = start();
     net.stop(REMOTE);
     assert!(write(&mut net, count, 80) <= KEPT_ROWS);
-    net.restart(REMOTE);
+    net.start_again(REMOTE);
     net
 }
 
@@ -187,7 +187,7 @@ fn losses_waste_no_wide_windows() {
     let mut random = Seeded::new(1);
     net.drop_if(move |_| random.choose(100) < 5);
     net.set_rate(1_000);
-    net.restart(REMOTE);
+    net.start_again(REMOTE);
     let before = net.sent_bytes();
     net.time_until(Duration::from_secs(60), |net| raft(net, REMOTE).applied().0 > ROWS).unwrap();
 
@@ -200,12 +200,12 @@ fn unanswered_transfer_retains_at_most_one_snapshot() {
     let mut net = start_with(&[REMOTE], 10 * STATE_ROWS);
     net.stop(REMOTE);
     write(&mut net, STATE_ROWS + 10, 80);
-    net.restart(REMOTE);
+    net.start_again(REMOTE);
     net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
 
     // In a new term, the follower owes no acknowledgement, so its transfer gets the whole timeout.
     net.stop(LEADER);
-    net.restart(LEADER);
+    net.start_again(LEADER);
     net.run_for(Duration::from_secs(1));
 
     let retained = write(&mut net, 4 * STATE_ROWS, 80);
@@ -218,7 +218,7 @@ fn transfer_retains_the_larger_of_snapshot_and_limit() {
         let mut net = start_with(&[REMOTE], transfer_log_rows);
         net.stop(REMOTE);
         write(&mut net, STATE_ROWS + 10, 80);
-        net.restart(REMOTE);
+        net.start_again(REMOTE);
         net.run_for(Duration::from_secs(1));
 
         assert_eq!(write(&mut net, 4 * STATE_ROWS, 1_000), intervals * STATE_ROWS);
@@ -236,7 +236,7 @@ fn staggered_slow_followers_finish_their_own_snapshots() {
 
     let offered = learners.map(|id| {
         let position = raft(&net, LEADER).snapshot().unwrap().position();
-        net.restart(id);
+        net.start_again(id);
         net.run_for(Duration::from_millis(600));
         write(&mut net, 2 * STATE_ROWS, 2_000);
         position
@@ -276,7 +276,7 @@ fn failed_follower_releases_its_outrun_snapshot() {
 fn restarted_follower_gets_the_newest_snapshot() {
     let mut net = outrun_during_transfer();
     net.stop(REMOTE);
-    net.restart(REMOTE);
+    net.start_again(REMOTE);
     net.time_until(Duration::from_secs(10), |net| raft(net, REMOTE).snapshot().is_some()).unwrap();
     let [sent, installed] =
         [LEADER, REMOTE].map(|id| raft(&net, id).snapshot().unwrap().position());
@@ -291,7 +291,7 @@ fn second_restart_during_transfers_causes_warning() {
         assert_eq!(net.running(LEADER).unwrap().warnings, expected);
         net.stop(REMOTE);
         net.run_for(Duration::from_secs(40));
-        net.restart(REMOTE);
+        net.start_again(REMOTE);
     }
 }
 
@@ -307,7 +307,7 @@ fn gap_in_backlog_resends_one_message() {
     }
 
     // The window grows to a few messages before the follower is throttled.
-    net.restart(REMOTE);
+    net.start_again(REMOTE);
     net.time_until(Duration::from_secs(5), |net| raft(net, REMOTE).applied().0 > 30).unwrap();
     net.drop_if(|it| rows(&it.message) > 0);
     net.run_for(Duration::from_secs(1));

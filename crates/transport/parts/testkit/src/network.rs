@@ -182,6 +182,12 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         self.links_mut().disconnect(id, now);
     }
 
+    /// Starts a [stopped](Self::stop) node. Its first messages stay on the cluster's wire until the
+    /// next event, so that a test can inspect them.
+    pub fn start_again(&mut self, id: NodeId) {
+        self.cluster.restart(id).unwrap();
+    }
+
     /// Makes a node's records durable, and releases the outputs that waited for them.
     pub fn sync(&mut self, id: NodeId) {
         self.syncs.remove(&id);

@@ -78,7 +78,7 @@ impl Case {
         let outage_bytes =
             (2 * KEPT_BYTES).next_multiple_of(self.interval_bytes) + self.interval_bytes;
         (10..outage_bytes / ROW_BYTES).for_each(|_| self.write(&mut links));
-        links.restart(LAGGING);
+        links.start_again(LAGGING);
 
         // The backlog shrinks by a quarter of what is written.
         let backlog_bytes = 2 * self.state_bytes + self.interval_bytes + IN_FLIGHT_BYTES;

@@ -134,7 +134,7 @@ impl Run {
 
     fn start_after(&mut self, pause: Duration) {
         self.links.run_for(pause);
-        self.links.restart(LAGGING);
+        self.links.start_again(LAGGING);
     }
 
     /// Runs until the lagging node has been sent `bytes` by one peer, and returns that peer.
@@ -286,7 +286,7 @@ fn leaderless_voter_does_not_displace_leader() {
 fn writes_recover_after_overload() {
     const WRITES: usize = 32;
     check(Shape::matrix(), &[3, 5], |mut run| {
-        run.links.restart(LAGGING);
+        run.links.start_again(LAGGING);
         run.links.run(Duration::from_secs(1)).unwrap();
         for &bytes in run.case.row_bytes.iter().cycle().take(WRITES) {
             run.propose(RequestId(1), bytes);

@@ -121,7 +121,7 @@ impl Case {
     fn replace_disk(self, net: &mut Net, node: NodeId) {
         net.replace_disk(node, []).unwrap();
         net.configure(node, self.config(node, true)).unwrap();
-        net.restart(node);
+        net.start_again(node);
     }
 
     fn is_decided(self, net: &Net) -> bool {
@@ -208,7 +208,7 @@ fn lagging_node_learns_decision() {
         case.propose(&mut net, 0..1);
         net.settle().unwrap();
 
-        net.restart(NodeId(1));
+        net.start_again(NodeId(1));
         case.decides_within(0.6, net, |net| case.learn(net, 1..2));
     }
 }
