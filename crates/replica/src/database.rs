@@ -14,8 +14,8 @@ use raft_core::parts::Entries;
 /// current state, part by part. All nodes of a cluster must have a database, or none.
 ///
 /// The machine applies commands to an open transaction, which its `plan` and `read` must see.
-/// `Machine::snapshot`, `next_chunk` and `applied` are not called. The crate `service` implements this
-/// trait, and offers a simpler one.
+/// `Machine::snapshot`, `next_chunk` and `applied` are not called. The crate `service` implements
+/// this trait, and offers a simpler one.
 ///
 /// # Errors
 ///

@@ -31,8 +31,8 @@ use crate::{Machine, Replica};
 
 /// A step of the cluster version agreement.
 ///
-/// A versioned machine provides both commands through [`Machine::version_request`], and recognises the first
-/// in [`Machine::version_step`].
+/// A versioned machine provides both commands through [`Machine::version_request`], and recognises
+/// the first in [`Machine::version_step`].
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum VersionStep {
     /// A node supports all versions up to this one. The command changes no state.

@@ -228,8 +228,8 @@ impl Bootstrap {
     /// does not [await](crate::Runtime::awaited) the initial members: all of them have already
     /// responded, and one may have failed since.
     ///
-    /// If the process [reports its peers](transport::environment::Managed::peers), the runtime completes the
-    /// join, dials the members, and admits other nodes while this node is the leader.
+    /// If the process [reports its peers](transport::environment::Managed::peers), the runtime
+    /// completes the join, dials the members, and admits other nodes while this node is the leader.
     #[must_use]
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;

@@ -419,7 +419,8 @@ impl<P: Process> Runtime<P> {
     }
 
     /// Whether a segment that a restart needs was deleted or truncated. The node still runs, but
-    /// cannot restart until the segment is back, or a checkpoint has replaced it. The call is cheap.
+    /// cannot restart until the segment is back, or a checkpoint has replaced it. The call is
+    /// cheap.
     ///
     /// ```
     /// use runtime::Runtime;
@@ -434,8 +435,8 @@ impl<P: Process> Runtime<P> {
     }
 
     /// How often the log has become complete again after the loss of a segment, since the start.
-    /// Unlike [`lacks_segment`](Self::lacks_segment), it also shows a loss that was repaired between
-    /// two calls. The call is cheap.
+    /// Unlike [`lacks_segment`](Self::lacks_segment), it also shows a loss that was repaired
+    /// between two calls. The call is cheap.
     #[must_use]
     pub fn log_repairs(&self) -> u64 {
         self.published.log_repairs.load(Ordering::Relaxed)

@@ -18,8 +18,8 @@
 //!    remains for each closed group.
 //!
 //! Each group has its own members, so the node as a whole has no [cluster
-//! identity](Managed::cluster_identity), and does not handle join requests. The application decides which
-//! peers to connect to.
+//! identity](Managed::cluster_identity), and does not handle join requests. The application decides
+//! which peers to connect to.
 //!
 //! ```
 //! # use core::convert::Infallible;

@@ -72,7 +72,8 @@ impl Intended {
             .collect()
     }
 
-    /// A failure that shows all breaks that are not listed, and then the lines that would list them.
+    /// A failure that shows all breaks that are not listed, and then the lines that would list
+    /// them.
     pub(super) fn unlisted(&self, found: &[Break]) -> Option<String> {
         let is_listed = |it: &Break| self.0.get(&it.stage).is_some_and(|t| t.contains_key(&it.key));
         let unlisted: BTreeSet<&Break> = found.iter().filter(|it| !is_listed(it)).collect();

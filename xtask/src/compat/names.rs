@@ -2,8 +2,9 @@
 //! metrics.
 //!
 //! A name from the release's pages must still appear as code on some page. A flag is any word in
-//! backticks that begins with `--`. Fields and metrics look like Rust's names, so they are taken only
-//! from the pages on monitoring, and from the sections of the binaries' pages that mention them.
+//! backticks that begins with `--`. Fields and metrics look like Rust's names, so they are taken
+//! only from the pages on monitoring, and from the sections of the binaries' pages that mention
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

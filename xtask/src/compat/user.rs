@@ -1,7 +1,8 @@
 //! A package outside the workspace that compiles and runs the release's programs, as a user would.
 //!
-//! Linking each block would take most of an hour, so the blocks are modules of one test binary, which
-//! is started once for each. Examples, and blocks that must not compile, are binaries of their own.
+//! Linking each block would take most of an hour, so the blocks are modules of one test binary,
+//! which is started once for each. Examples, and blocks that must not compile, are binaries of
+//! their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -22,8 +22,8 @@ use crate::parts::Checkpoint;
 use crate::{Batch, Command, Index, Record};
 
 impl<T: Command> Raft<T> {
-    /// Persists the whole state again, in response to [`Context::take_rewrite_request`]: the storage
-    /// has lost records that this node still has in memory.
+    /// Persists the whole state again, in response to [`Context::take_rewrite_request`]: the
+    /// storage has lost records that this node still has in memory.
     ///
     /// The storage must not recover a part of these records together with older ones, because a
     /// repeated entry truncates the log.

@@ -155,8 +155,8 @@ impl NodeConfig {
         self
     }
 
-    /// Makes the node report every published message as [`Event::Published`](crate::Event::Published). The
-    /// server does so while it has subscribers.
+    /// Makes the node report every published message as
+    /// [`Event::Published`](crate::Event::Published). The server does so while it has subscribers.
     #[must_use]
     pub const fn report_messages(mut self) -> Self {
         self.2.reports_messages = true;

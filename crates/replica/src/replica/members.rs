@@ -65,9 +65,10 @@ impl<M: Machine, W> Replica<M, W> {
             .is_some_and(|members| members.is_voter(id) || members.learners().contains(&id))
     }
 
-    /// The members in the order of their IDs, for [`Managed::peers`](transport::environment::Managed::peers) of
-    /// a wrapping process. The wrapper adds the addresses, from its state and the
-    /// [entries](Self::unapplied_addresses) that follow it.
+    /// The members in the order of their IDs, for
+    /// [`Managed::peers`](transport::environment::Managed::peers) of a wrapping process. The
+    /// wrapper adds the addresses, from its state and the [entries](Self::unapplied_addresses) that
+    /// follow it.
     #[must_use]
     pub fn members(&self) -> Peers {
         // A node remains a peer until its removal is committed.

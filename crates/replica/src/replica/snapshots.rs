@@ -1,8 +1,8 @@
 //! Snapshots of a state in memory: the node writes its own to the log chunk by chunk, and loads
 //! those that Raft delivers. `storage` handles a state on disk.
 //!
-//! The machine either returns the chunks itself ([`Machine::next_chunk`]), or returns the whole snapshot,
-//! which is then split here.
+//! The machine either returns the chunks itself ([`Machine::next_chunk`]), or returns the whole
+//! snapshot, which is then split here.
 //!
 //! # Invariant
 //!

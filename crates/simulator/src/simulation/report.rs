@@ -60,7 +60,8 @@ impl SimulationReport {
         self.notes.hash
     }
 
-    /// Adds the report of further seeds, with its notes and its trace hash. The first failure is kept.
+    /// Adds the report of further seeds, with its notes and its trace hash. The first failure is
+    /// kept.
     ///
     /// ```
     /// use simulator::SimulationReport;

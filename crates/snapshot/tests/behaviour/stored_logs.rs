@@ -1,4 +1,5 @@
-//! Format compatibility: the logs that earlier releases wrote for each wrapper, and their snapshots.
+//! Format compatibility: the logs that earlier releases wrote for each wrapper, and their
+//! snapshots.
 //!
 //! `data/logs.txt` says how each was written. The expected values are those of that release.
 #![cfg(feature = "serde")]

@@ -81,8 +81,8 @@ pub trait Managed: Process {
     /// the comparison with its peers.
     ///
     /// The environment calls this between steps, a few times per second. Until
-    /// [`has_log`](ClusterIdentity::has_log) is set, it calls this after every step, so that it sees
-    /// the initial members before they can be compacted.
+    /// [`has_log`](ClusterIdentity::has_log) is set, it calls this after every step, so that it
+    /// sees the initial members before they can be compacted.
     fn cluster_identity(&self) -> Option<ClusterIdentity>;
 
     /// The members and their addresses, which an environment with a real network connects to.

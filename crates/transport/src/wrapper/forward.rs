@@ -50,8 +50,8 @@ macro_rules! forward_process {
     };
 }
 
-/// Implements [`Process::MANAGEMENT`](crate::Process::MANAGEMENT) by forwarding it to a field, for a
-/// wrapper with its own requests or events.
+/// Implements [`Process::MANAGEMENT`](crate::Process::MANAGEMENT) by forwarding it to a field, for
+/// a wrapper with its own requests or events.
 ///
 /// `request` wraps a request of the inner process, and `event` finds the inner event in one of the
 /// wrapper. Both return an `Option`.

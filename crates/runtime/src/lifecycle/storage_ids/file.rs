@@ -4,7 +4,7 @@
 //! | format | content |
 //! |---|---|
 //! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
-//! | 1 | as 0, plus the two cluster versions of `ClusterVersions`: `stated` and `begun` |
+//! | 1 | as 0, plus the two cluster versions of `ClusterVersions`: `advertised` and `active` |
 //! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the origin; then the ID and the starting token of each local epoch |
 //! | 3 | as 2, for a node that created a single-node cluster, and was not imported, forked or forcibly recovered |
 //!

@@ -1,9 +1,9 @@
 //! Load tests of a healthy replicated service, in simulated time.
 //!
-//! A [`Testbed`] runs the nodes of a [`Subject`] on [links](Network::on_links) with the send queue of
-//! `runtime`. The
-//! bottleneck is the links, the disks or the state machine. Clients offer requests at a fixed rate,
-//! whatever the responses, and repeat a request twice after an unknown outcome or a timeout.
+//! A [`Testbed`] runs the nodes of a [`Subject`] on [links](Network::on_links) with the send queue
+//! of `runtime`. The bottleneck is the links, the disks or the state machine. Clients offer
+//! requests at a fixed rate, whatever the responses, and repeat a request twice after an unknown
+//! outcome or a timeout.
 //!
 //! [`table`] has the loads that every subject must survive.
 

@@ -4,8 +4,8 @@
 //! source restarts a transfer that advances. Where a single copy exceeds a timeout, the protocol
 //! must recover once the load ends.
 //!
-//! Each protocol's module applies the rule on the networks of `testkit::network::Shape::matrix`, and
-//! `ordinary` bounds what that may cost every protocol on other networks.
+//! Each protocol's module applies the rule on the networks of `testkit::network::Shape::matrix`,
+//! and `ordinary` bounds what that may cost every protocol on other networks.
 //!
 //! The stores apply the rule in a binary of the same name in their crate. `cargo xtask integration`
 //! runs both, and so does `cargo test --profile long --test links`.

@@ -57,7 +57,8 @@ impl<'a> Event<'a> {
         self.nodes.get(self.node()?).map(|node| &node.state)
     }
 
-    /// Returns the [rank](NodeState::rank) of the node's role, if the event is a change of its role or its round.
+    /// Returns the [rank](NodeState::rank) of the node's role, if the event is a change of its role
+    /// or its round.
     #[must_use]
     pub fn new_rank(&self) -> Option<u8> {
         let state = self.state()?;

@@ -88,8 +88,8 @@ impl CommandSpec {
         }
     }
 
-    /// Returns the [cluster version](crate::Machine::cluster_version) that introduced the command. Under an
-    /// earlier version, every node rejects it.
+    /// Returns the [cluster version](crate::Machine::cluster_version) that introduced the command.
+    /// Under an earlier version, every node rejects it.
     ///
     /// ```
     /// # use redis_commands::find_command;
