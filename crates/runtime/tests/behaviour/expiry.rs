@@ -1,5 +1,4 @@
 //! The expiry of a certificate chain: which certificates count, and which file is named.
-#![cfg(feature = "tls")]
 
 use std::fs;
 use std::time::SystemTime;

@@ -1,14 +1,11 @@
 //! A node whose files another program has open, on the real file system of Windows.
-#![cfg(windows)]
-
-mod common;
 
 use std::fs::{self, File};
 use std::os::windows::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver};
 
-use common::{Step, Store};
+use crate::common::{Step, Store};
 use runtime::{Config, Notice, Runtime};
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::{Context, Input, NodeId};

@@ -1,7 +1,5 @@
 //! Integration tests of atomic file replacement, with permissions, links and pipes.
 
-#![cfg(unix)]
-
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;

@@ -1,5 +1,4 @@
 //! The in-memory transport: bounded queues, no loss, and clean disconnection.
-#![cfg(feature = "std")]
 
 use std::num::NonZeroUsize;
 use std::thread;

@@ -1,5 +1,4 @@
 //! The frame format, and the rejection of invalid frames.
-#![cfg(feature = "codec")]
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -10,7 +10,7 @@ use snapshot::{
 use transport::groups::{self, GroupId, Groups};
 use transport::{NodeId, Process, Recover, RequestId};
 
-use crate::probe::{Completed, Probe};
+use super::probe::{Completed, Probe};
 
 const GROUP: GroupId = GroupId(7);
 

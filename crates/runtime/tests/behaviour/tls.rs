@@ -1,5 +1,4 @@
 //! Integration tests of TLS links and certificate files.
-#![cfg(feature = "tls")]
 
 use std::convert::Infallible;
 use std::fs;

@@ -1,5 +1,4 @@
 //! Frame decoding from a stream with arbitrary chunk sizes.
-#![cfg(feature = "codec")]
 
 use quickcheck::quickcheck;
 use transport::Bytes;

@@ -1,9 +1,6 @@
 //! Integration tests of data directories that were lost, replaced, copied or written by an earlier
 //! release.
 
-#[path = "common/counter.rs"]
-mod counter;
-
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -15,7 +12,7 @@ use testkit::sockets::{self, WAIT_MAX, listen};
 use transport::codec::{Bincode, Framing};
 use transport::{NodeId, Stored};
 
-use counter::{Counter, Record};
+use crate::counter::{Counter, Record};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -192,7 +189,7 @@ fn legacy_directory_opens_and_gets_storage_id() {
     fs::remove_file(pair.dir.path().join("n1/identity")).unwrap();
     fs::remove_dir_all(pair.data_dir()).unwrap();
     fs::create_dir(pair.data_dir()).unwrap();
-    let stored = include_bytes!("data/stored-log.bin");
+    let stored = include_bytes!("../data/stored-log.bin");
     fs::write(pair.data_dir().join("00000000000000000001.log"), stored).unwrap();
 
     let dead_address = listen().local_addr().unwrap();
@@ -217,7 +214,7 @@ fn identity_format_0_opens() {
     let mut bytes = Vec::new();
     let framing = Framing::new(Bincode, 256);
     framing.encode(&known, &mut bytes).unwrap();
-    assert_eq!(bytes, include_bytes!("data/stored-identity.bin"));
+    assert_eq!(bytes, include_bytes!("../data/stored-identity.bin"));
 
     fs::create_dir(dir.path().join("n2")).unwrap();
     fs::write(dir.path().join("n2/identity"), &bytes).unwrap();
@@ -479,7 +476,7 @@ fn identity_format_2_opens() {
     let dir = tempfile::tempdir().unwrap();
     // Node 2 has storage ID 7. Its peer, node 1, has storage ID 9 and token 300 in epoch 11.
     let known: Identity = (2, 7, vec![(ONE, 9, 300, 11)], (1, 1), (5, 6), vec![(12, 0)]);
-    let bytes = include_bytes!("data/identity-with-epochs.bin");
+    let bytes = include_bytes!("../data/identity-with-epochs.bin");
     assert_eq!(frame(&known), bytes);
 
     let identity = dir.path().join("n2/identity");

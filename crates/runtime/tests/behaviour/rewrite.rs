@@ -1,13 +1,10 @@
 //! Backpressure while a rewrite of the log waits.
-#![cfg(unix)]
-
-mod common;
 
 use std::sync::mpsc;
 use std::time::Duration;
 use std::{fs, iter};
 
-use common::{Step, Store};
+use crate::common::{Step, Store};
 use runtime::{Config, Runtime};
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::environment::Gate;

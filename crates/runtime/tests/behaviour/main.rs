@@ -1,0 +1,21 @@
+//! Behaviour tests, one module per subject, in one test binary so that they are linked once.
+
+mod common;
+mod counter;
+#[cfg(feature = "tls")]
+mod expiry;
+#[cfg(unix)]
+mod files;
+mod health;
+#[cfg(windows)]
+mod in_use;
+mod loopback;
+mod loss_reports;
+mod nodes;
+mod origin;
+mod reserved_node;
+#[cfg(unix)]
+mod rewrite;
+mod storage_ids;
+#[cfg(feature = "tls")]
+mod tls;
