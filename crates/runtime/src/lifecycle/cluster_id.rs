@@ -21,6 +21,10 @@
 //! one. A later leader needs the same report from this leader, which by then has either generated
 //! its ID or never will.
 //!
+//! That leader may have been removed before it has passed its ID on. It must still recognize the
+//! cluster, to learn of its removal. So a leader derives the ID from the random storage IDs of the
+//! nodes that it has met, and its successor derives the same one.
+//!
 //! The rules describe one cluster's agreement. A fork replaces the ID of a stopped node, and a node
 //! without an ID can also adopt an existing one that it expects: see `Identity::expected_cluster`.
 
