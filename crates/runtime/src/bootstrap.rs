@@ -51,6 +51,7 @@ use std::time::{Duration, Instant};
 
 use transport::{NodeId, Time, Warning};
 
+use crate::access::Access;
 use crate::data_directory::DataDirectory;
 use crate::lifecycle::{self, Lifecycle, Names, Settings};
 use crate::links::Directory;
@@ -66,6 +67,8 @@ const TICK: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub struct Bootstrap {
     progress: Progress,
+    cluster: String,
+    access: Access,
     tls: Option<Tls>,
     notifier: Notifier,
     /// Held until the runtime takes the directory over.
@@ -142,7 +145,14 @@ impl Bootstrap {
             mailbox: Arc::default(),
             directory: data,
         };
-        Ok(Self { progress, tls, notifier: Notifier::default(), lock })
+        Ok(Self {
+            progress,
+            cluster: cluster.to_owned(),
+            access: Access::default(),
+            tls,
+            notifier: Notifier::default(),
+            lock,
+        })
     }
 
     /// Sets the expected cluster ID, like [`Config::cluster_id`]. The node then never creates a
@@ -150,6 +160,36 @@ impl Bootstrap {
     #[must_use]
     pub fn cluster_id(mut self, id: NonZeroU64) -> Self {
         self.progress.lifecycle.configure(|settings| settings.cluster_id = Some(id));
+        self
+    }
+
+    /// Sets the cluster's secret, like [`Config::secret`]. [`configure`](Self::configure) passes it
+    /// on.
+    #[must_use]
+    pub fn secret(mut self, secret: impl AsRef<[u8]>) -> Self {
+        self.access.set_secret(&self.cluster, secret.as_ref());
+        self
+    }
+
+    /// Accepts the previous secret too, like [`Config::previous_secret`].
+    #[must_use]
+    pub fn previous_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
+        self.access.set_previous_secret(&self.cluster, secret.as_ref());
+        self
+    }
+
+    /// Allows a listener beyond loopback without a secret or TLS, like [`Config::open_to_anyone`].
+    #[must_use]
+    pub const fn open_to_anyone(mut self) -> Self {
+        self.access.set_open();
+        self
+    }
+
+    /// Adopts the secrets of a wrapper's configuration.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn access(mut self, access: Access) -> Self {
+        self.access = access;
         self
     }
 
@@ -190,7 +230,8 @@ impl Bootstrap {
     ///
     /// # Errors
     ///
-    /// The data directory cannot be written or was replaced, or the listener cannot be used.
+    /// The data directory cannot be written or was replaced, or the listener cannot be used, or it
+    /// needs a [secret](Self::secret).
     pub fn wait(
         &mut self,
         listener: &TcpListener,
@@ -200,7 +241,9 @@ impl Bootstrap {
             return Ok(self.assignment());
         }
 
-        let Progress { lifecycle, origin, .. } = self.progress.clone();
+        self.access.check(listener, self.tls.is_some())?;
+        let Progress { mut lifecycle, origin, .. } = self.progress.clone();
+        lifecycle.configure(|settings| settings.keys = self.access.keys());
         let mut directory = Directory::of(&self.progress.directory);
         directory.watch_log(Arc::default());
         let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
@@ -234,6 +277,7 @@ impl Bootstrap {
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;
         self.progress.mailbox.publish(&self.progress.lifecycle);
+        config.access = config.access.or(self.access);
         config.bootstrap = Some(Box::new(self.progress.clone()));
         config
     }

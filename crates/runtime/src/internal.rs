@@ -1,5 +1,6 @@
 //! What the other crates of the Concord workspace share with this one. It has no stable API.
 
+pub use crate::access::Access;
 pub use crate::data_directory::DataDirectory;
 pub use crate::in_use::retry_rename;
 pub use crate::tls::UntrustedCertificate;

@@ -6,6 +6,8 @@
 //!
 #![doc = include_str!("../README.md")]
 
+mod access;
+
 mod alarm;
 pub use alarm::Alarm;
 

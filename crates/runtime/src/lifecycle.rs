@@ -1,4 +1,4 @@
-//! The life cycle of a node, sans-IO: bootstrap, dialling, handshakes and identity checks.
+//! The life cycle of a node, sans-IO: bootstrap, dialling, authentication and identity checks.
 //!
 //! [`Runtime`](crate::Runtime) drives a [`Lifecycle`] with real sockets and files, and the
 //! simulator drives the same code with simulated ones. This module is internal to the workspace.
@@ -28,6 +28,7 @@
 //! - A *verdict* is the stored cause of an exit (`files`), the result of a join request
 //!   (`admissions`), or that of the check for a second process (`duplicates`).
 
+mod authentication;
 mod claim;
 mod clocks;
 mod cluster_id;
@@ -43,20 +44,23 @@ mod handshake;
 mod hello;
 mod identity;
 mod log_end;
+mod secret;
 mod storage_ids;
 mod suspicions;
 mod zero_as_none;
 
+pub use authentication::RequestKind;
+pub(crate) use authentication::encryption_required;
 pub use cluster_id::Origin;
 pub(crate) use cluster_id::differ;
 pub(crate) use dialling::LinkView;
 pub use dialling::Route;
 pub use discovery::Names;
 pub use files::{File, Files, MemoryFiles, Verdict, cluster_id_in, exclude_peers, fork};
-pub use hello::is_guess;
-pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
+pub(crate) use hello::{MessageFormat, Parcel};
 pub(crate) use log_end::accept_log_end;
 pub use log_end::find_log_loss;
+pub use secret::{Key, Keys};
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -73,6 +77,7 @@ use connections::{Connection, Selection};
 use dialling::Links;
 use discovery::Discovery;
 use identity::Identity;
+use secret::Entropy;
 
 /// How long a node waits for the peers that its forced recovery has excluded.
 const EXCLUDED_PEERS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -86,6 +91,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub struct Lifecycle {
     settings: Settings,
     random: Seeded,
+    /// The source of nonces. Peers see outputs of `random`, and could predict its next ones.
+    entropy: Entropy,
     /// The monotonic clock. It never goes back, and all timers use it.
     now: Time,
     /// The wall clock. It is used only to measure the clock offsets of peers.
@@ -103,8 +110,9 @@ pub struct Lifecycle {
     connections: BTreeMap<ConnectionId, Connection>,
     /// The number of connections so far, which is also the ID of the newest.
     connection_count: u64,
-    /// Inbound connections that were closed for malformed data.
-    malformed_count: u64,
+    /// Inbound connections that were closed for malformed data, another link version or a wrong
+    /// secret.
+    refused_count: u64,
     /// When heartbeats are next sent, to all peers at once.
     next_heartbeat: Time,
     clocks: Clocks,
@@ -120,6 +128,8 @@ pub struct Lifecycle {
 pub struct Settings {
     /// The name of the cluster.
     pub cluster: String,
+    /// See [`Config::secret`](crate::Config::secret).
+    pub keys: Keys,
     /// See [`Config::message_bytes_max`](crate::Config::message_bytes_max).
     pub message_bytes_max: u32,
     /// See [`Config::allow_lost_disks`](crate::Config::allow_lost_disks).
@@ -145,7 +155,7 @@ pub struct ConnectionId(pub u64);
 pub enum Action {
     /// Connects to a `host:port`. [`Lifecycle::connected`] or [`Lifecycle::closed`] follows.
     Dial(ConnectionId, String),
-    /// Sends whole frames, or a whole line.
+    /// Sends whole frames.
     Send(ConnectionId, Vec<u8>),
     /// Closes a connection, after its pending sends.
     Close(ConnectionId),
@@ -181,6 +191,7 @@ impl Settings {
     pub fn new(cluster: impl Into<String>) -> Self {
         Self {
             cluster: cluster.into(),
+            keys: Keys::default(),
             message_bytes_max: 16 << 20,
             may_lose_disks: false,
             supported_version: 0,
@@ -199,6 +210,7 @@ impl Lifecycle {
         Self {
             settings,
             random: Seeded::new(seed),
+            entropy: Entropy::from_seed(seed),
             now,
             wall: Time::ZERO,
             phase: Phase::Searching,
@@ -207,7 +219,7 @@ impl Lifecycle {
             links: Links::default(),
             connections: BTreeMap::new(),
             connection_count: 0,
-            malformed_count: 0,
+            refused_count: 0,
             next_heartbeat: now,
             clocks: Clocks::default(),
             last_warned_at: BTreeMap::new(),
@@ -239,6 +251,11 @@ impl Lifecycle {
         if let Some(discovery) = &mut self.discovery {
             discovery.configure(&self.settings);
         }
+    }
+
+    /// Replaces the source of nonces with secret random bytes, before the first connection.
+    pub(crate) const fn set_entropy(&mut self, bytes: [u8; 32]) {
+        self.entropy = Entropy(bytes);
     }
 
     /// Loads the identity of `node`, whose process has recovered from the records up to `newest`.

@@ -616,6 +616,7 @@ fn open_sockets<P: Process>(
     lifecycle.configure(|settings| {
         *settings = Settings {
             cluster: config.cluster.clone(),
+            keys: config.access.keys(),
             message_bytes_max: config.message_bytes_max,
             may_lose_disks: config.may_lose_disks,
             supported_version: config.supported_version.unwrap_or(Management::<P>::CLUSTER_VERSION),

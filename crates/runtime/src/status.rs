@@ -30,7 +30,8 @@ pub struct Status {
     pub is_identity_unwritable: bool,
     /// Messages that were dropped: their link was down or its buffer full, or the disk was behind.
     pub dropped: u64,
-    /// Connections that were closed for malformed data or an invalid certificate.
+    /// Connections that were closed for malformed data, another link version, a wrong secret or an
+    /// invalid certificate.
     pub refused: u64,
     /// The links to the peers.
     pub links: Vec<LinkStatus>,

@@ -411,15 +411,6 @@ fn first_release_format_decodes() {
     let stored = line("STATE token=7 stage=learner:4 founders= list=a:1 peers=1=a:1 replaced=");
     let state = State::decode(stored.as_bytes()).unwrap();
     assert_eq!((state.stage, state.cluster_id), (Stage::Learner(NodeId(4)), 0));
-
-    let query = line("QUERY cluster=9 address=pod-1:1 token=7 stage=empty");
-    assert_eq!(
-        Query::decode(query.as_bytes()),
-        Some((
-            9,
-            Query { list_checksum: 0, stage: Some(Stage::Empty), ..empty(1, 7).query(false) }
-        ))
-    );
 }
 
 #[test]

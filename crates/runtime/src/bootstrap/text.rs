@@ -10,8 +10,8 @@
 //! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and for a request `stage` and `to` (the recipient's token) |
 //! | `REPORT` | `cluster`, `address`, `leader`, `found`, `listening`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
-//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed`, `listening` and `origin`, which
-//! default to 0 or false. Their requests have no `to`.
+//! A `member` file that an earlier release has stored may lack `id`, `seen` and `known`, which default
+//! to 0 or false.
 
 use std::str::FromStr;
 
@@ -22,7 +22,7 @@ use super::machine::{ADDRESSES_MAX, Query, Report, Stage, State};
 
 pub(crate) const QUERY: &str = "QUERY ";
 /// Large enough for three full lists of maximum-length addresses.
-pub(crate) const LINE_BYTES_MAX: usize = 128 << 10;
+pub(crate) const LINE_BYTES_MAX: u32 = 128 << 10;
 const ADDRESS_BYTES_MAX: usize = 300;
 
 /// Whether `text` is valid as an element of an address list.
@@ -78,9 +78,9 @@ impl Query {
             token: fields.number("token")?,
             stage: fields.get("stage").and_then(decode_stage),
             recipient: fields.number("to"),
-            cluster_id: fields.number("id").unwrap_or(0),
-            is_member: fields.get("member") == Some("true"),
-            list_checksum: fields.number("listed").unwrap_or(0),
+            cluster_id: fields.number("id")?,
+            is_member: fields.get("member")? == "true",
+            list_checksum: fields.number("listed")?,
         };
         Some((fields.number("cluster")?, query))
     }
@@ -112,8 +112,8 @@ impl Report {
             state: fields.state()?,
             has_leader: fields.get("leader")? == "true",
             sees_cluster: fields.get("found")? == "true",
-            is_listening: fields.get("listening") == Some("true"),
-            origin: fields.number("origin").unwrap_or(0),
+            is_listening: fields.get("listening")? == "true",
+            origin: fields.number("origin")?,
             verdict: next.or(rejection.map(Err)),
         };
         Some((fields.number("cluster")?, report))

@@ -162,7 +162,6 @@ impl fmt::Display for Waiting {
 mod tests {
     use super::*;
 
-    // Earlier releases send these texts.
     #[test]
     fn rejection_round_trips_through_its_wire_text() {
         let node = NodeId(7);

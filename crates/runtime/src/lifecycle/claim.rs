@@ -17,7 +17,7 @@ pub(super) struct Claim {
     pub(super) stage: Stage,
     /// The cluster ID that its process keeps in the log, if it keeps one. It is independent of the
     /// random ID in `identity`.
-    #[serde(rename = "cluster", with = "zero_as_none")]
+    #[serde(with = "zero_as_none")]
     pub(super) logged_id: Option<NonZeroU64>,
     /// The checksum of its members, XORed with the backup that its initial members must have. Two
     /// new nodes create a cluster together only if this is equal.
@@ -32,13 +32,11 @@ pub(super) struct Claim {
     pub(super) is_alone: bool,
     /// `None` unless its forced recovery has excluded the peer.
     pub(super) exclusion: Option<Exclusion>,
+    /// Its cluster identity.
+    pub(super) identity: Reported,
 
-    // These two fields are sent in other frames, from which the receiver fills them in.
-    /// Its cluster identity. `None` before link version 5.
-    #[serde(skip)]
-    pub(super) identity: Option<Reported>,
-    /// Whether it has dialled the peer, and expects a different storage ID. `false` before link
-    /// version 6, and in a node's own claim.
+    /// Whether it has dialled the peer, and expects a different storage ID. The receiver derives
+    /// this from the greeting. It is `false` in a node's own claim.
     #[serde(skip)]
     pub(super) expects_other_storage: bool,
 
@@ -127,9 +125,9 @@ impl Claim {
         self.leadership.is_some()
     }
 
-    /// Its cluster identity. Before link version 5, both parts are unknown.
-    pub(super) fn cluster(&self) -> ClusterId {
-        self.identity.unwrap_or_default().id
+    /// Its cluster identity.
+    pub(super) const fn cluster(&self) -> ClusterId {
+        self.identity.id
     }
 
     /// Whether a link to this node lets `waiting` stop waiting for the other initial members. It
@@ -149,16 +147,15 @@ impl Claim {
             // Until a majority has the backup, the empty nodes could elect a leader that lacks it.
             (None, Origin::Backup(_)) => member.has_quorum(),
             (None, _) => true,
-            // An earlier release reports only its configured backup.
+            // A log that an earlier release has restored has no origin, only the configured backup.
             (Some(_), Origin::Unknown) => self.list == member.list,
             (Some(backup), origin) => origin == Origin::Backup(backup.get()),
         }
     }
 
     /// Whether this node is waiting to be added, with no evidence that `other` is in its cluster.
-    /// A node of an earlier link version reports no identity, and never counts as such a joiner.
     pub(super) fn is_unknown_joiner(&self, other: &Self) -> bool {
-        let is_joiner = self.stage == Stage::Silent && self.identity.is_some();
+        let is_joiner = self.stage == Stage::Silent;
         let is_added = other.stage == Stage::Member && other.has_peer;
         is_joiner && other.stage != Stage::Silent && !is_added && !self.shares_id(other)
     }
@@ -185,12 +182,12 @@ impl Claim {
             return true;
         }
 
-        let Some((own, theirs)) = self.identity.zip(other.identity) else { return false };
-        if own.id.contradicts(&theirs.id) {
+        if self.cluster().contradicts(&other.cluster()) {
             return true;
         }
 
-        let is_related = agree(self.logged_id, other.logged_id) || own.id.confirms(&theirs.id);
+        let is_related =
+            agree(self.logged_id, other.logged_id) || self.cluster().confirms(&other.cluster());
         !is_related && (self.is_unknown_single(other) || other.is_unknown_single(self))
     }
 

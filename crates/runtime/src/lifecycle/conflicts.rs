@@ -425,7 +425,7 @@ mod tests {
     /// A member without a cluster ID in its log, which follows `leader` in term 1.
     fn identified(random: u64, origin: u64, leader: Option<NodeId>) -> Claim {
         let id = ClusterId { random: NonZeroU64::new(random), origin: NonZeroU64::new(origin) };
-        let identity = Some(Reported { id, is_storing: false });
+        let identity = Reported { id, is_storing: false };
         Claim {
             commit: 9,
             leadership: leader.and_then(|leader| led_by(1, leader)),

@@ -2,6 +2,7 @@
 //! reported the loss, and how soon a peer stores its evidence.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use runtime::Error;
@@ -112,7 +113,7 @@ impl Network {
 
     fn dial(&mut self, source: Endpoint, address: &str) {
         let target = self.hosts.iter_mut().find(|(host, _)| **host == address);
-        let target = target.map(|(host, node)| (*host, node.accepted()));
+        let target = target.map(|(host, node)| (*host, node.accepted(Ipv4Addr::LOCALHOST.into())));
 
         let node = self.hosts.get_mut(source.0).unwrap();
         let Some(target) = target else { return node.closed(source.1, "unreachable") };

@@ -4,6 +4,7 @@ mod common;
 mod counter;
 #[cfg(feature = "tls")]
 mod expiry;
+mod fake_peer;
 #[cfg(unix)]
 mod files;
 mod health;
@@ -13,9 +14,9 @@ mod loopback;
 mod loss_reports;
 mod nodes;
 mod origin;
-mod reserved_node;
 #[cfg(unix)]
 mod rewrite;
+mod secrets;
 mod storage_ids;
 #[cfg(feature = "tls")]
 mod tls;

@@ -12,6 +12,8 @@ use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
+use crate::fake_peer::{FakePeer, read_frame};
+
 /// Persists every number that it receives, and forwards numbers from clients to its peers.
 struct Collector {
     peers: Vec<NodeId>,
@@ -296,33 +298,9 @@ fn malformed_data_is_rejected_and_counted() {
     assert_eq!(node.next_event(), 1);
 }
 
-/// The body of the next frame.
-fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
-    let mut header = [0; 9];
-    stream.read_exact(&mut header).unwrap();
-    let length = u32::from_le_bytes([header[0], header[1], header[2], header[3]]);
-    let mut body = vec![0; length as usize];
-    stream.read_exact(&mut body).unwrap();
-    body
-}
-
-/// Acts as node 2 with link version 3: accepts a connection, and completes the handshake.
+/// Acts as node 2: accepts a connection, and completes the handshake.
 fn accept_handshake(peer: &TcpListener) -> TcpStream {
-    let framing = transport::codec::Framing::new(transport::codec::Bincode, 256);
-    let (mut stream, _) = peer.accept().unwrap();
-    (0..4).for_each(|_| drop(read_frame(&mut stream)));
-    let mut rejection = Vec::new();
-    framing.encode(&(1_u8, 3_u32), &mut rejection).unwrap();
-    stream.write_all(&rejection).unwrap();
-
-    let (mut stream, _) = peer.accept().unwrap();
-    (0..3).for_each(|_| drop(read_frame(&mut stream)));
-    let mut bytes = Vec::new();
-    // `Welcome`, then a `Reply` with cluster version 0 that keeps the connection one-way.
-    framing.encode(&0_u8, &mut bytes).unwrap();
-    framing.encode(&(0_u32, None::<(u64, u64)>), &mut bytes).unwrap();
-    stream.write_all(&bytes).unwrap();
-    stream
+    FakePeer::new(NodeId(2)).accept(|| peer.accept().unwrap().0)
 }
 
 /// A new node sends a number right after it starts. The peer has never seen the node, and defers
@@ -473,7 +451,8 @@ fn heartbeat_overtakes_large_snapshot() {
     wait("the heartbeat", || events.try_iter().any(|number| number == 64));
 
     let messages = std::iter::repeat_with(|| read_frame(&mut stream));
-    let before: usize = messages.take_while(|body| body[0] != 64).map(|body| body.len()).sum();
+    let is_other = |frame: &Vec<u8>| !matches!(frame[9..], [0, _, 64, 0]);
+    let before: usize = messages.take_while(is_other).map(|frame| frame.len()).sum();
     assert!(before < 32 << 20, "{before} bytes preceded the heartbeat");
 }
 

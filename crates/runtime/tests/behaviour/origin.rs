@@ -2,6 +2,7 @@
 //! the first entry, or compacts it at once, and that members recognise a late initial member.
 
 use std::convert::Infallible;
+use std::net::Ipv4Addr;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -37,6 +38,13 @@ fn view(has_log: bool) -> ClusterIdentity {
     ClusterIdentity { members, has_log, was_member: true, ..ClusterIdentity::default() }
 }
 
+fn sent(lifecycle: &mut Lifecycle) -> Vec<u8> {
+    match lifecycle.next_action() {
+        Some(Action::Send(_, bytes)) => bytes,
+        other => panic!("unexpected {other:?}"),
+    }
+}
+
 impl Node {
     fn open(id: NodeId, mut files: MemoryFiles, has_log: bool) -> Self {
         let peers = vec![(RECEIVER, "receiver:1".to_owned())];
@@ -58,7 +66,7 @@ impl Node {
         match self.lifecycle.next_action() {
             Some(Action::Dial(connection, _)) => {
                 self.connection = connection;
-                peer.connection = peer.lifecycle.accepted();
+                peer.connection = peer.lifecycle.accepted(Ipv4Addr::LOCALHOST.into());
                 self.lifecycle.connected(connection);
             }
             Some(Action::Send(_, bytes)) => _ = peer.lifecycle.received(peer.connection, &bytes),
@@ -152,11 +160,13 @@ fn origin_survives_delayed_greeting() {
     before_log.tick(pair.now + Duration::from_millis(100), pair.now);
     let Some(Action::Dial(connection, _)) = before_log.next_action() else { panic!("no dial") };
     before_log.connected(connection);
-    let Some(Action::Send(_, greeting)) = before_log.next_action() else { panic!("no greeting") };
+    let delayed = pair.receiver.lifecycle.accepted(Ipv4Addr::LOCALHOST.into());
+    pair.receiver.lifecycle.received(delayed, &sent(&mut before_log));
+    before_log.received(connection, &sent(&mut pair.receiver.lifecycle));
+    let greeting = sent(&mut before_log);
 
     pair.sender.begin_log(vec![SENDER, RECEIVER]);
     pair.settle();
-    let delayed = pair.receiver.lifecycle.accepted();
     pair.receiver.lifecycle.received(delayed, &greeting);
 
     pair.receiver.lifecycle.accept(pair.receiver.connection, 0).unwrap();
@@ -173,7 +183,8 @@ fn origin_follows_outdated_handshake() {
 
     // The sender dials again, and composes its greeting while it has no log.
     pair.tick();
-    assert!(pair.sender.act(&mut pair.receiver));
+    assert!(pair.sender.act(&mut pair.receiver) && pair.sender.act(&mut pair.receiver));
+    assert!(pair.receiver.act(&mut pair.sender));
     pair.send_first_snapshot();
     assert_eq!(pair.receiver.lifecycle.origin(), pair.sender.lifecycle.origin());
 }

@@ -13,6 +13,7 @@ use transport::codec::{Bincode, Framing};
 use transport::{NodeId, Stored};
 
 use crate::counter::{Counter, Record};
+use crate::fake_peer::FakePeer;
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -173,12 +174,6 @@ fn excluded_peer_cannot_rejoin() {
     pair.two = pair.start_two();
     wait(|| !pair.two.is_running());
     assert!(matches!(pair.two.stop(), Err(Error::GivenUp { .. })));
-
-    // An excluded node that runs an earlier release, and has never connected before.
-    let mut stream = TcpStream::connect(pair.one.address()).unwrap();
-    let hello: Hello = (1, "test".into(), NodeId(3), ONE, 16 << 20);
-    stream.write_all(&frame(&hello)).unwrap();
-    assert_ne!(receive(&mut stream), frame(&0_u8), "excluded node was accepted");
 }
 
 #[test]
@@ -225,10 +220,6 @@ fn identity_format_0_opens() {
     assert!(matches!(one.stop(), Err(Error::OtherDirectory { .. })));
 }
 
-/// The first frame of link version 1.
-type Hello = (u32, String, NodeId, NodeId, u32);
-/// The `Claim` frame (link version 4) of a process that reports no members.
-const EMPTY_CLAIM: [u8; 8] = [0; 8];
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
 
 fn frame<T: serde::Serialize>(value: &T) -> Vec<u8> {
@@ -237,132 +228,14 @@ fn frame<T: serde::Serialize>(value: &T) -> Vec<u8> {
     bytes
 }
 
-fn receive(stream: &mut TcpStream) -> Vec<u8> {
-    let mut bytes = vec![0; 9];
-    stream.read_exact(&mut bytes).unwrap();
-    bytes.resize(9 + usize::from(bytes[0]), 0);
-    stream.read_exact(&mut bytes[9..]).unwrap();
-    bytes
-}
-
-#[test]
-fn old_link_versions_connect_in_both_directions() {
-    let dir = tempfile::tempdir().unwrap();
-    let old_peer = listen();
-    let node = start(dir.path(), ONE, (TWO, old_peer.local_addr().unwrap()));
-
-    // Respond like an earlier release: first with `OtherVersion`, and then with `Welcome`.
-    for version in [1, 2, 3, 4] {
-        let (mut stream, _) = old_peer.accept().unwrap();
-        let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello, (6, "test".into(), ONE, TWO, 16 << 20));
-        (0..5).for_each(|_| drop(receive(&mut stream)));
-        stream.write_all(&frame(&(1_u8, version))).unwrap();
-        drop(stream);
-
-        let (mut stream, _) = old_peer.accept().unwrap();
-        let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello, (version, "test".into(), ONE, TWO, 16 << 20));
-        if version > 1 {
-            let _introduction: (u64, u64) = FRAMING.decode(&receive(&mut stream)).unwrap();
-        }
-        stream.write_all(&frame(&0_u8)).unwrap();
-        if version > 2 {
-            assert_eq!(receive(&mut stream), frame(&1_u32), "supported cluster version");
-            stream.write_all(&frame(&(0_u32, None::<(u64, u64)>))).unwrap();
-        }
-        if version > 3 {
-            assert_eq!(receive(&mut stream), frame(&EMPTY_CLAIM));
-            stream.write_all(&frame(&EMPTY_CLAIM)).unwrap();
-        }
-
-        wait(|| is_linked(&node));
-        drop(stream);
-        wait(|| !is_linked(&node));
-    }
-
-    for version in [1, 2, 3, 4] {
-        let mut stream = TcpStream::connect(node.address()).unwrap();
-        let hello: Hello = (version, "test".into(), TWO, ONE, 16 << 20);
-        let mut greeting = frame(&hello);
-        if version > 1 {
-            greeting.extend(frame(&(7_u64, 0_u64)));
-            greeting.extend((version > 2).then(|| frame(&0_u32)).into_iter().flatten());
-            greeting.extend((version > 3).then(|| frame(&EMPTY_CLAIM)).into_iter().flatten());
-            // The response is `Later` until the node has persisted the storage ID.
-            while greet(&node, &greeting).1 == frame(&5_u8) {}
-        }
-
-        stream.write_all(&greeting).unwrap();
-        assert_eq!(receive(&mut stream), frame(&0_u8));
-        if version > 2 {
-            // The node offers responses on this connection, and the peer accepts them.
-            let reply: (u32, Option<(u64, u64)>) = FRAMING.decode(&receive(&mut stream)).unwrap();
-            assert!(matches!(reply, (1, Some(_))), "{reply:?}");
-            stream.write_all(&frame(&0_u8)).unwrap();
-        }
-
-        let count = u64::from(version) + 4;
-        let message = (count, Vec::<u8>::new());
-        let bytes = if version > 3 { frame(&(0_u8, 0_u64, message)) } else { frame(&message) };
-        stream.write_all(&bytes).unwrap();
-        wait(|| last_received(&node) == Some(count));
-    }
-}
-
-/// Otherwise the first write at an upgraded follower is lost on its way to an old leader.
-#[test]
-fn messages_wait_during_fallback_to_version_4() {
-    let dir = tempfile::tempdir().unwrap();
-    let old_peer = listen();
-    let node = start(dir.path(), ONE, (TWO, old_peer.local_addr().unwrap()));
-    node.request(7).unwrap();
-
-    // Until it is sent, the greeting counts as waiting too.
-    let (mut stream, _) = old_peer.accept().unwrap();
-    (0..6).for_each(|_| drop(receive(&mut stream)));
-    wait(|| node.status().unwrap().links[0].waiting_bytes > 0);
-
-    stream.write_all(&frame(&(1_u8, 4_u32))).unwrap();
-    let (mut stream, _) = old_peer.accept().unwrap();
-    (0..4).for_each(|_| drop(receive(&mut stream)));
-    let welcome = [frame(&0_u8), frame(&(0_u32, None::<(u64, u64)>)), frame(&EMPTY_CLAIM)];
-    stream.write_all(&welcome.concat()).unwrap();
-
-    // A heartbeat would come first if the message had been dropped.
-    let envelope = FRAMING.decode::<(u8, u64, (u64, Vec<u8>))>(&receive(&mut stream));
-    assert_eq!(envelope.map(|(kind, _, message)| (kind, message)), Ok((0, (1, Vec::new()))));
-}
-
-/// Sends a greeting to the node. Returns the connection and the first response.
-fn greet(node: &Runtime<Counter>, greeting: &[u8]) -> (TcpStream, Vec<u8>) {
-    let mut stream = TcpStream::connect(node.address()).unwrap();
-    stream.write_all(greeting).unwrap();
-    let response = receive(&mut stream);
-    (stream, response)
-}
-
-#[test]
-fn unexpected_data_closes_one_way_link() {
-    let dir = tempfile::tempdir().unwrap();
-    let peer_listener = listen();
-    let node = start(dir.path(), ONE, (TWO, peer_listener.local_addr().unwrap()));
-    let (mut stream, _) = peer_listener.accept().unwrap();
-    let _hello = receive(&mut stream);
-    (0..2).for_each(|_| drop(receive(&mut stream)));
-    let (claim, lineage) = (receive(&mut stream), receive(&mut stream));
-
-    // `Welcome`, then a `Reply` with cluster version 0 that keeps the connection one-way.
-    let reply = frame(&(0_u32, None::<(u64, u64)>));
-    stream.write_all(&[frame(&0_u8), reply, claim, lineage].concat()).unwrap();
-    wait(|| is_linked(&node));
-
-    // The node may close the connection before the write completes.
-    let _ = stream.write_all(&vec![0; 1 << 20]);
-    wait(|| {
-        let links = node.status().unwrap().links;
-        links[0].down.as_deref() == Some("it sent unexpected data after its response")
+/// Dials the node until it has stored the peer's storage ID, and accepts it.
+fn link(peer: &mut FakePeer, node: &Runtime<Counter>) -> TcpStream {
+    let mut stream = None;
+    sockets::wait("the link", || {
+        stream = peer.dial(node.address());
+        stream.is_some()
     });
+    stream.unwrap()
 }
 
 /// Starts node 2 without an address for node 1.
@@ -415,25 +288,6 @@ fn node_without_peer_address_uses_inbound_link() {
     wait(|| !two.is_running());
     let rejection = Error::OtherDirectory { node: TWO, peer: ONE };
     assert_eq!((two.stop(), one.refusals()), (Err(rejection.clone()), vec![rejection]));
-}
-
-#[test]
-fn status_reports_one_way_legacy_link() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = start_without_peers(dir.path());
-    let hello: Hello = (2, "test".into(), ONE, TWO, 16 << 20);
-    let greeting = [frame(&hello), frame(&(7_u64, 0_u64))].concat();
-    let mut greeted = greet(&node, &greeting);
-    while greeted.1 == frame(&5_u8) {
-        greeted = greet(&node, &greeting);
-    }
-    assert_eq!(greeted.1, frame(&0_u8));
-
-    node.request(1).unwrap();
-    wait(|| node.status().unwrap().dropped == 1);
-    let link = node.status().unwrap().links.remove(0);
-    assert_eq!(link.address, greeted.0.local_addr().unwrap());
-    assert!(link.down.unwrap().contains("this node needs its address"));
 }
 
 /// Format 2 of the `identity` file: format number, storage ID, peers, cluster versions, cluster
@@ -492,28 +346,16 @@ fn peers_lacking_cluster_version_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let old_peer = listen();
     let node = start(dir.path(), ONE, (TWO, old_peer.local_addr().unwrap()));
-    let hello: Hello = (1, "test".into(), TWO, ONE, 16 << 20);
-    let (mut stream, response) = greet(&node, &frame(&hello));
-    assert_eq!(response, frame(&0_u8));
+    let mut peer = FakePeer::new(NodeId(3));
+    let mut stream = link(&mut peer, &node);
 
-    // Activate cluster version 1.
+    // Activate cluster version 1. The node closes the link.
     node.request(1_011).unwrap();
-    assert_eq!(stream.read(&mut [0]).unwrap(), 0, "link is still open");
-    assert_eq!(greet(&node, &frame(&hello)).1, frame(&(1_u8, 6_u32)), "expected `OtherVersion`");
-
-    // The node does not fall back to a link version that lacks cluster versions.
-    for _ in 0..2 {
-        let (mut stream, _) = old_peer.accept().unwrap();
-        let hello: Hello = FRAMING.decode(&receive(&mut stream)).unwrap();
-        assert_eq!(hello.0, 6);
-        (0..5).for_each(|_| drop(receive(&mut stream)));
-        stream.write_all(&frame(&(1_u8, 2_u32))).unwrap();
+    let until = Instant::now() + WAIT_MAX;
+    while stream.read(&mut [0; 1_024]).is_ok_and(|count| count > 0) {
+        assert!(Instant::now() < until, "the link is still open");
     }
-
-    // A peer with link version 3 that supports only cluster version 0.
-    let hello: Hello = (3, "test".into(), TWO, ONE, 16 << 20);
-    let greeting = [frame(&hello), frame(&(7_u64, 0_u64)), frame(&0_u32)].concat();
-    assert_eq!(greet(&node, &greeting).1, frame(&(10_u8, 1_u32)));
+    assert!(peer.dial(node.address()).is_none());
 
     // A current node supports the version.
     let two = start(dir.path(), TWO, (ONE, node.address()));
@@ -616,9 +458,9 @@ fn undecodable_message_raises_notice() {
     });
     let node = Runtime::<Counter>::start(config, &vec![], |()| {}).unwrap();
 
-    let hello: Hello = (1, "test".into(), TWO, ONE, 16 << 20);
-    let (mut stream, _) = greet(&node, &frame(&hello));
-    stream.write_all(&frame(&(7_u64, Vec::<u8>::new(), "a new field"))).unwrap();
+    let mut stream = link(&mut FakePeer::new(TWO), &node);
+    let message = (7_u64, Vec::<u8>::new(), "a new field");
+    stream.write_all(&frame(&(0_u8, 0_u64, message))).unwrap();
     let reason = "12 trailing bytes".to_owned();
     let notice = notices.recv_timeout(WAIT_MAX);
     assert_eq!(notice, Ok(Notice::UndecodableMessage { peer: TWO, reason }));

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver};
@@ -16,6 +16,8 @@ use runtime::{Config, Error, Runtime, Stream, Tls, TlsClient};
 use tempfile::TempDir;
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
+
+use crate::fake_peer::{FakePeer, read_frame};
 
 /// Sends each request to all peers, and emits what it receives.
 struct Broadcaster(Vec<NodeId>);
@@ -206,7 +208,7 @@ fn messages_of_any_size_arrive_in_order() {
     }
 }
 
-/// A fake node 2 with link version 3, which reads only on demand.
+/// A fake node 2, which reads only on demand.
 struct Reader {
     stream: Stream<TcpStream>,
     input: Vec<u8>,
@@ -214,43 +216,37 @@ struct Reader {
 
 impl Reader {
     fn accept(listener: &TcpListener, tls: &Tls) -> Self {
-        let framing = transport::codec::Framing::new(transport::codec::Bincode, 256);
-        let mut rejection = Vec::new();
-        framing.encode(&(1_u8, 3_u32), &mut rejection).unwrap();
-        Self::greeted(listener, tls, 4).stream.write_all(&rejection).unwrap();
-        let mut reader = Self::greeted(listener, tls, 3);
-        let mut welcome = Vec::new();
-        framing.encode(&0_u8, &mut welcome).unwrap();
-        framing.encode(&(0_u32, None::<(u64, u64)>), &mut welcome).unwrap();
-        reader.stream.write_all(&welcome).unwrap();
-        reader
+        FakePeer::new(NodeId(2)).accept(|| {
+            let (socket, _) = listener.accept().unwrap();
+            socket.set_read_timeout(Some(WAIT_MAX)).unwrap();
+            Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() }
+        })
     }
 
-    /// Accepts a connection, and skips the first `frames` frames.
-    fn greeted(listener: &TcpListener, tls: &Tls, frames: usize) -> Self {
-        let (socket, _) = listener.accept().unwrap();
-        let timeout = Some(WAIT_MAX);
-        socket.set_read_timeout(timeout).unwrap();
-        let mut reader =
-            Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() };
-        (0..frames).for_each(|_| reader.skip_frame());
-        reader
-    }
-
+    /// Skips the next message, and the heartbeats before it.
     fn skip_frame(&mut self) {
-        loop {
-            if let Some(length) = self.input.first_chunk() {
-                let end = 9 + u32::from_le_bytes(*length) as usize;
-                if self.input.len() >= end {
-                    self.input.drain(..end);
-                    return;
-                }
-            }
-            match self.stream.receive(&mut [0; 1 << 16], &mut self.input) {
-                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-                received => assert_ne!(received.expect("frame is incomplete"), 0),
-            }
+        while read_frame(self)[9] != 0 {}
+    }
+}
+
+impl Read for Reader {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        while self.input.is_empty() && self.stream.receive(&mut [0; 1 << 16], &mut self.input)? > 0
+        {
         }
+        let count = self.input.as_slice().read(out)?;
+        self.input.drain(..count);
+        Ok(count)
+    }
+}
+
+impl Write for Reader {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.stream.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
     }
 }
 
@@ -395,7 +391,7 @@ fn wrong_issuer_or_name_is_an_untrusted_certificate() {
 }
 
 /// Receives until the handshake fails.
-fn receive_error(mut stream: Stream<TcpStream>) -> std::io::Error {
+fn receive_error(mut stream: Stream<TcpStream>) -> io::Error {
     loop {
         match stream.receive(&mut [0; 4_096], &mut Vec::new()) {
             Ok(count) => assert_ne!(count, 0, "the stream ended without an error"),
@@ -457,7 +453,7 @@ fn close_notify_ends_stream_on_open_socket() {
         while stream.is_readable() {
             stream.read_chunk(&mut [0; 4_096], input)?;
         }
-        std::io::Result::Ok(())
+        io::Result::Ok(())
     };
 
     let client = std::thread::spawn(move || {
@@ -481,7 +477,7 @@ fn close_notify_ends_stream_on_open_socket() {
             break error.kind();
         }
     };
-    assert_eq!(end, std::io::ErrorKind::UnexpectedEof);
+    assert_eq!(end, io::ErrorKind::UnexpectedEof);
     assert_eq!(input, b"first, last");
 
     // The client waits for the server's closing alert, like Python's `SSLSocket.unwrap`.
@@ -493,17 +489,17 @@ fn close_notify_ends_stream_on_open_socket() {
 struct BytewiseSocket(TcpStream);
 
 impl Read for BytewiseSocket {
-    fn read(&mut self, bytes: &mut [u8]) -> std::io::Result<usize> {
+    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         self.0.read(bytes)
     }
 }
 
 impl Write for BytewiseSocket {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.write(&bytes[..bytes.len().min(1)])
     }
 
-    fn flush(&mut self) -> std::io::Result<()> {
+    fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
 }

@@ -77,11 +77,9 @@ fn wrong_guess_leaves_unrelated_node_unchanged() {
     assert_eq!(network.host(3).actions, []);
     assert_eq!(network.stop(3), before);
 
-    // An earlier release rejects a version that it does not know.
     let sent = network.sent.iter().filter(|(target, _)| *target == address(3));
-    let hellos = sent.map(|(_, bytes)| hello::take::<hello::Hello>(&mut &bytes[..]).unwrap());
-    let oldest = hellos.filter(|hello| hello.target == TWO).map(|hello| hello.version).min();
-    assert!(oldest > Some(hello::VERSION), "{oldest:?}");
+    let mut requests = sent.filter_map(|(_, bytes)| RequestKind::of(bytes));
+    assert!(requests.any(|kind| kind == RequestKind::Guess));
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) use rejected_recovery::ExcludedHistory;
 mod watch;
 pub(crate) use watch::ProcessWatcher;
 
-use runtime::internal::lifecycle::is_guess;
+use runtime::internal::lifecycle::RequestKind;
 use runtime::{Error, ErrorSource};
 use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
@@ -130,18 +130,19 @@ impl Environment {
         }
     }
 
-    /// Called when a control frame is delivered: a handshake, a query or a keepalive.
+    /// Called when a control frame is delivered: a handshake, a query or a keepalive. `request` is
+    /// the one that it carries, if any.
     pub(crate) fn on_control(
         &mut self,
         host: NodeId,
         process: &mut Running,
         socket: Socket,
         sender: &Sender,
-        bytes: &[u8],
+        request: Option<RequestKind>,
     ) {
         process.watch.last_sender = Some(*sender);
         if sender.cluster != self.cluster_of(host) {
-            return self.on_foreign_contact(host, sender, bytes);
+            return self.on_foreign_contact(host, sender, request);
         }
         process.watch.on_control(socket, sender);
 
@@ -155,7 +156,8 @@ impl Environment {
         let peer_options = self.machine(sender.host).process.as_ref().map(|it| &it.options);
         let is_evidence = if process.options.by_name {
             let has_same_list = peer_options.is_some_and(|it| it.list == process.options.list);
-            let has_contact = socket.has_dialled() || has_same_list && bytes.starts_with(b"QUERY ");
+            let has_contact =
+                socket.has_dialled() || has_same_list && request == Some(RequestKind::Query);
             process.watch.has_seen_own_list |= has_same_list && has_contact;
             // The contact comes too late if the decision to bootstrap is already being persisted.
             has_contact && !machine.volume.is_syncing_files()
@@ -164,7 +166,8 @@ impl Environment {
             let joined = self.machine(sender.host).joined_members.as_ref();
             let peers = joined.or(peer_options.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
-            let is_early = self.may_miss_rejection(&process.watch, &process.options, socket, bytes);
+            let is_early =
+                self.may_miss_rejection(&process.watch, &process.options, socket, request);
             (socket.has_dialled() || is_listed && !is_early)
                 && machine.volume.has_witness(sender.volume)
         };
@@ -180,8 +183,8 @@ impl Environment {
         }
     }
 
-    fn on_foreign_contact(&mut self, host: NodeId, sender: &Sender, frame: &[u8]) {
-        let is_member_query = frame.starts_with(b"QUERY ") && sender.newest > Token::NONE;
+    fn on_foreign_contact(&mut self, host: NodeId, sender: &Sender, request: Option<RequestKind>) {
+        let is_member_query = request == Some(RequestKind::Query) && sender.newest > Token::NONE;
         let list_of = |cluster: usize| &self.clusters[cluster].options.list;
         let is_from_predecessor = self.hosts_of(sender.cluster).is_empty()
             && list_of(sender.cluster) == list_of(self.cluster_of(host));
@@ -199,9 +202,10 @@ impl Environment {
         watch: &ProcessWatcher,
         options: &Options,
         socket: Socket,
-        frame: &[u8],
+        request: Option<RequestKind>,
     ) -> bool {
-        let is_last_frame = !self.network.is_open(socket.peer()) || is_guess(frame);
+        let is_last_frame =
+            !self.network.is_open(socket.peer()) || request == Some(RequestKind::Guess);
         watch.is_first_frame(socket) && (options.list.len() == 1 || is_last_frame)
     }
 

@@ -6,11 +6,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use runtime::Error;
 use runtime::internal::lifecycle::{
-    Action, ConnectionId, Lifecycle, Names, Route, Settings, find_log_loss,
+    Action, ConnectionId, Lifecycle, Names, RequestKind, Route, Settings, find_log_loss,
 };
 use transport::driver::Now;
 use transport::environment::ClusterVersions;
@@ -390,7 +391,9 @@ impl Step<'_, '_> {
             process.observe(self.cx.now());
         }
         if matches!(arrival, Arrival::Accepted) {
-            let connection = process.lifecycle.accepted();
+            let connection = process
+                .lifecycle
+                .accepted(Ipv4Addr::from(self.env.network.host(socket.peer()).0).into());
             process.attach(connection, socket);
         }
         let Some(&connection) = process.connections.get(&socket) else {
@@ -405,7 +408,11 @@ impl Step<'_, '_> {
                 process.lifecycle.closed(connection, "the connection was closed");
             }
             Arrival::Frame(Frame { sender, body: Body::Control(bytes) }) => {
-                self.env.on_control(self.host, process, socket, &sender, &bytes);
+                // A nonce says nothing about its sender.
+                if !process.lifecycle.awaits_nonce(connection) {
+                    let request = RequestKind::of(&bytes);
+                    self.env.on_control(self.host, process, socket, &sender, request);
+                }
                 let mut rest = &bytes[..];
                 while let used @ 1.. = process.lifecycle.received(connection, rest) {
                     rest = &rest[used..];

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use raft_core::forced_recovery;
 use raft_core::{Index, Members};
-use transport::codec::{Bincode, Framing};
 use transport::environment::Disk;
 use transport::environment::Seeded;
 use transport::{Stored, Time};
@@ -123,17 +122,16 @@ fn greeting_of_closed_socket_is_no_rejection() {
 
 #[test]
 fn guessed_greeting_is_no_rejection() {
-    const GUESS_FLAG: u32 = 1 << 16;
     let mut env = reused_address();
     let socket = env.network.dial(LEADER, JOINER, "new:1").peer();
     let mut watch = ProcessWatcher::default();
     watch.on_control(socket, &env.sender(LEADER));
 
-    for (version, may_miss) in [(1, false), (1 | GUESS_FLAG, true)] {
-        let hello = (version, "simulated", LEADER, JOINER, 1_000_u32);
-        let mut frame = Vec::new();
-        Framing::new(Bincode, 256).encode(&hello, &mut frame).unwrap();
-        assert_eq!(env.may_miss_rejection(&watch, &Options::default(), socket, &frame), may_miss);
+    for (kind, may_miss) in [(RequestKind::Greeting, false), (RequestKind::Guess, true)] {
+        assert_eq!(
+            env.may_miss_rejection(&watch, &Options::default(), socket, Some(kind)),
+            may_miss
+        );
     }
 }
 
@@ -143,14 +141,14 @@ fn delayed_query_repeats_the_abandonment() {
     env.clusters[0].options.by_name = true;
     let sender = Sender { newest: Token(1), ..env.sender(FOREIGN) };
 
-    env.on_foreign_contact(JOINER, &sender, b"QUERY ");
+    env.on_foreign_contact(JOINER, &sender, Some(RequestKind::Query));
     assert!(!env.is_beyond_repair(0), "the other cluster still runs");
 
     *env.machine_mut(FOREIGN) = Machine::default();
-    env.on_foreign_contact(JOINER, &sender, b"another frame");
+    env.on_foreign_contact(JOINER, &sender, None);
     assert!(!env.is_beyond_repair(0));
 
-    env.on_foreign_contact(JOINER, &sender, b"QUERY ");
+    env.on_foreign_contact(JOINER, &sender, Some(RequestKind::Query));
     assert!(env.is_beyond_repair(0));
 }
 

@@ -1,9 +1,6 @@
 //! Tests that a node with a reserved ID finds its cluster after all members have moved.
 
-use std::time::Duration;
-
-use runtime::internal::lifecycle::{Action, File, Lifecycle, MemoryFiles, Names, Settings};
-use transport::Time;
+use super::*;
 
 const CLUSTER_ID: u64 = 6;
 const LISTED: &str = "listed:1";
@@ -13,15 +10,15 @@ fn checksum(text: &str) -> u32 {
     crc32fast::hash(text.as_bytes())
 }
 
-fn line(text: &str) -> Vec<u8> {
-    format!("{text} sum={}\n", checksum(text)).into_bytes()
+fn line(text: &str) -> String {
+    format!("{text} sum={}\n", checksum(text))
 }
 
 fn reserved_node() -> Lifecycle {
     let state = line(&format!(
         "STATE token=5 stage=reserved:2 founders= list={LISTED} peers=1={LISTED} replaced= id={CLUSTER_ID}"
     ));
-    let mut files = MemoryFiles::from([(File::Member, state)]);
+    let mut files = MemoryFiles::from([(File::Member, state.into_bytes())]);
     let names = Names {
         address: "joiner:1".to_owned(),
         initial_members: vec![LISTED.to_owned()],
@@ -41,8 +38,7 @@ fn calls_back(cluster_id: u64, list: &str) -> bool {
     ));
 
     let mut node = reserved_node();
-    let connection = node.accepted();
-    node.received(connection, &query);
+    send_query(&mut node, query);
 
     let now = Time::ZERO + Duration::from_secs(1);
     node.tick(now, now);
