@@ -38,6 +38,9 @@ fn main() {
     let mut frame = Vec::new();
     Framing::new(Bincode, 1 << 16).encode(&(7_u64, vec![1_u8], Some("a")), &mut frame).unwrap();
     add("frames", &[&frame]);
+
+    // The first byte selects the end of the connection, and the step of the handshake.
+    (0..8).for_each(|mode| add("handshake", &[&[mode, 0, 4], b"fuzz", &[2, 1], &[0; 40]]));
 }
 
 fn redis() {
