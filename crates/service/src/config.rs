@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use runtime::bootstrap::{Assignment, Bootstrap};
+use runtime::internal::Access;
 use transport::NodeId;
 
 use crate::application::{Build, Kind};
@@ -21,7 +22,8 @@ use crate::{Failure, Tls};
 /// ```
 /// let config = service::Config::new("ledger", 2, "db2.example.com:7000", "data")
 ///     .initial_members((1..=3).map(|id| (id, format!("db{id}.example.com:7000"))))
-///     .listen("0.0.0.0:7000");
+///     .listen("0.0.0.0:7000")
+///     .secret(std::env::var("LEDGER_SECRET").unwrap_or_default());
 /// ```
 #[derive(Debug)]
 #[must_use]
@@ -38,6 +40,7 @@ pub struct Config {
     cluster_id: Option<NonZeroU64>,
     listen: Option<String>,
     listener: Option<TcpListener>,
+    access: Access,
     tls: Option<Tls>,
     election_timeout: Duration,
     step_limit: Duration,
@@ -79,6 +82,7 @@ impl Config {
             cluster_id: None,
             listen: None,
             listener: None,
+            access: Access::default(),
             tls: None,
             election_timeout: Duration::from_millis(150),
             step_limit: Duration::from_secs(10),
@@ -99,7 +103,8 @@ impl Config {
     /// let address = |pod: &str| format!("{pod}.ledger:7000");
     /// let initial_members = ["ledger-0", "ledger-1", "ledger-2"].map(address);
     /// let config = service::Config::by_name("ledger", address("ledger-4"), "/data", initial_members)
-    ///     .listen("0.0.0.0:7000");
+    ///     .listen("0.0.0.0:7000")
+    ///     .secret(std::env::var("LEDGER_SECRET").unwrap_or_default());
     /// ```
     pub fn by_name(
         cluster: impl Into<String>,
@@ -144,6 +149,31 @@ impl Config {
     /// Uses a socket that is already bound, for example to port 0 in a test.
     pub fn listener(mut self, listener: TcpListener) -> Self {
         self.listener = Some(listener);
+        self
+    }
+
+    /// Sets the cluster's secret, which every node must prove to its peers. Use the same one on all
+    /// nodes: at least 16 random characters. An empty one is an error.
+    ///
+    /// A node that listens beyond loopback does not start without a secret, [`tls`](Self::tls) or
+    /// [`open_to_anyone`](Self::open_to_anyone): see the [guide](crate::docs::operations#secrets-and-tls).
+    /// This call derives a key, which is slow on purpose.
+    pub fn secret(mut self, secret: impl AsRef<[u8]>) -> Self {
+        self.access.set_secret(&self.cluster, secret.as_ref());
+        self
+    }
+
+    /// Also links to peers that have this secret. To change the secret, restart each node with the
+    /// new and the previous one, and then each with the new one alone.
+    pub fn previous_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
+        self.access.set_previous_secret(&self.cluster, secret.as_ref());
+        self
+    }
+
+    /// Allows the node to listen beyond loopback without a secret or TLS. Anyone who reaches it can
+    /// then join the cluster, and read and change its state. A secret that is set is still required.
+    pub const fn open_to_anyone(mut self) -> Self {
+        self.access.set_open();
         self
     }
 
@@ -261,6 +291,8 @@ impl Config {
         let local = self.listen.as_ref().unwrap_or(&self.address);
         let listener = self.listener.take().map_or_else(|| TcpListener::bind(local), Ok);
         let listener = listener.map_err(runtime::Error::io(format!("listen on {local}")))?;
+        self.access.check(&listener, self.tls.is_some())?;
+
         let bootstrap = self.names.clone().map(|names| self.bootstrap(names, build));
         Ok((listener, bootstrap.transpose()?))
     }
@@ -274,7 +306,8 @@ impl Config {
             directory,
             tls.clone(),
             str::to_owned,
-        )?;
+        )?
+        .access(self.access);
         Ok(self.cluster_id.into_iter().fold(bootstrap, Bootstrap::cluster_id))
     }
 
@@ -303,6 +336,7 @@ impl Config {
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .advertise(&self.address)
+            .access(self.access)
             .origin(origin)
             .rewrite_lost_log()
             .step_limit(self.step_limit)

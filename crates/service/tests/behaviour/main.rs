@@ -16,6 +16,7 @@ mod monitoring;
 mod nodes;
 #[cfg(unix)]
 mod rewrites;
+mod secrets;
 #[cfg(feature = "simulate")]
 mod simulation;
 mod stored;

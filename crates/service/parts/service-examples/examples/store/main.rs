@@ -9,7 +9,7 @@
 //!
 //! Start a second node with `2 data2 127.0.0.1:21502 1=127.0.0.1:21501`, and enter
 //! `add 2 127.0.0.1:21502` at the first. With `--import`, a new cluster begins from the database
-//! in `DIRECTORY/state`.
+//! in `DIRECTORY/state`. On other addresses than loopback, set `STORE_SECRET` for every node.
 //!
 //! A copy needs redb 5.0.1, and so Rust 1.90. redb 3 can be unreadable after a power loss.
 
@@ -51,8 +51,11 @@ fn run() -> Result<(), DiskError> {
         let (id, address) = member.split_once('=')?;
         Some((id.parse().ok()?, address))
     });
-    let config = Config::new("store", id.parse().map_err(|_| USAGE)?, address, directory)
+    let mut config = Config::new("store", id.parse().map_err(|_| USAGE)?, address, directory)
         .initial_members(members.collect::<Option<Vec<_>>>().ok_or(USAGE)?);
+    if let Ok(secret) = env::var("STORE_SECRET") {
+        config = config.secret(secret);
+    }
     let node = StoreNode::start(match flags {
         [] => config,
         ["--import"] => config.import(),
