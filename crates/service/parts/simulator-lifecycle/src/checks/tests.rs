@@ -111,13 +111,13 @@ fn greeting_of_closed_socket_is_no_rejection() {
 
     let mut watch = ProcessWatcher::default();
     watch.on_control(socket, &sender);
-    assert!(!env.may_miss_rejection(&watch, &options, socket, b""));
+    assert!(!env.may_miss_rejection(&watch, &options, socket, None));
 
     env.network.close(dialler);
-    assert!(env.may_miss_rejection(&watch, &options, socket, b""));
+    assert!(env.may_miss_rejection(&watch, &options, socket, None));
 
     watch.on_control(socket, &sender);
-    assert!(!env.may_miss_rejection(&watch, &options, socket, b""));
+    assert!(!env.may_miss_rejection(&watch, &options, socket, None));
 }
 
 #[test]
