@@ -11,41 +11,24 @@ use core::fmt::Write as _;
 use quorum::QuorumSystem;
 use transport::{Describe, FinalEvent, NodeId, RequestId, Summary};
 
-use crate::parts::{AppendResult, Entries};
-use crate::raft::external::Offset;
-use crate::{Command, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role};
+use crate::parts::{AppendResult, Entries, SnapshotOffset};
+use crate::{
+    Command, Event, Index, Log, Members, Message, Outcome, Position, Raft, Request, Role, Term,
+};
 
 /// The number of trailing log entries whose terms are shown.
 const ENTRIES_SHOWN: u64 = 24;
 
 impl<T: Command> Describe for Raft<T> {
     fn message(message: &Message<T>) -> String {
-        let term = message.term().0;
-        let decision = |granted: &bool| if *granted { "Granted" } else { "Denied" };
-        match message {
-            Message::PreVote { last, .. } => format!("PreVote term={term} last={last}"),
-            Message::PreVoteReply { granted, .. } => {
-                format!("PreVote{} term={term}", decision(granted))
-            }
-            Message::Vote { last, .. } => format!("RequestVote term={term} last={last}"),
-            Message::VoteReply { granted, .. } => format!("Vote{} term={term}", decision(granted)),
-            Message::TransferVote { last, .. } => {
-                format!("RequestVote term={term} last={last} (leadership transfer)")
-            }
-            Message::TimeoutNow { .. } => format!("TimeoutNow term={term}"),
-            Message::ReadIndex { number, .. } => format!("ReadIndex term={term} id={number}"),
-            Message::ReadIndexReply { number, index, .. } => {
-                format!("ReadIndexReply term={term} id={number} index={index}")
-            }
-            _ => match heartbeat_round(message) {
-                Some(round) => format!("{} round={round}", replication(message)),
-                None => replication(message),
-            },
+        match heartbeat_round(message) {
+            Some(round) => format!("{} round={round}", without_round(message)),
+            None => without_round(message),
         }
     }
 
     fn message_pattern(message: &Message<T>) -> Option<String> {
-        heartbeat_round(message).map(|_| replication(message))
+        heartbeat_round(message).map(|_| without_round(message))
     }
 
     fn request(request: &Request<T>) -> String {
@@ -113,60 +96,97 @@ impl<T: Command> Describe for Raft<T> {
     }
 }
 
-/// Describes the messages that carry entries, and their responses, without the heartbeat round.
-fn replication<T>(message: &Message<T>) -> String {
+/// Describes a message without its heartbeat round.
+fn without_round<T>(message: &Message<T>) -> String {
     let term = message.term().0;
-    let is_catch_up = message.is_catch_up();
+    let decision = |granted: &bool| if *granted { "Granted" } else { "Denied" };
     match message {
-        Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. }
-            if is_catch_up =>
-        {
-            format!("CatchUp after={hint}")
+        Message::PreVote { last, .. } => format!("PreVote term={term} last={last}"),
+        Message::PreVoteReply { granted, .. } => {
+            format!("PreVote{} term={term}", decision(granted))
         }
-        Message::Append { previous, entries, .. } if is_catch_up => {
-            format!("CatchUpReply term={term} prev={previous}{}", ranges(entries, term))
+        Message::Vote { last, .. } => format!("RequestVote term={term} last={last}"),
+        Message::VoteReply { granted, .. } => format!("Vote{} term={term}", decision(granted)),
+        Message::TransferVote { last, .. } => {
+            format!("RequestVote term={term} last={last} (leadership transfer)")
         }
+        Message::TimeoutNow { .. } => format!("TimeoutNow term={term}"),
+
         Message::Append { previous, entries, commit, .. } => {
             let kind = if entries.is_empty() { "Heartbeat" } else { "AppendEntries" };
             let entries = ranges(entries, term);
             format!("{kind} term={term} prev={previous}{entries} commit={commit}")
         }
-        Message::AppendReply { verdict, .. } => {
-            let result = match verdict {
-                AppendResult::Matched { index } => format!("match={index}"),
-                AppendResult::Conflict { previous, hint } => {
-                    format!("conflict={previous} hint={hint}")
-                }
-            };
-            format!("AppendReply term={term} {result}")
-        }
         Message::AppendMembers { previous, entry, members, commit, .. } => {
-            let index = previous.index.next();
-            let entries = range(index, index, entry.0, term);
-            let config = configuration(members);
-            format!(
-                "AppendEntries term={term} prev={previous} entries={entries} {config} commit={commit}"
-            )
+            let change = configuration_entry(*previous, *entry, members, term);
+            format!("AppendEntries term={term} {change} commit={commit}")
+        }
+        Message::AppendReply { verdict: AppendResult::Matched { index }, .. } => {
+            format!("AppendReply term={term} match={index}")
+        }
+        Message::AppendReply { verdict: AppendResult::Conflict { previous, hint }, .. } => {
+            format!("AppendReply term={term} conflict={previous} hint={hint}")
         }
         Message::InstallSnapshot { snapshot, previous, commands, is_last, .. } => {
-            let position = snapshot.position;
-            let offset = offset(*previous);
-            let count = commands.len();
-            let done = if *is_last { " done" } else { "" };
-            format!(
-                "InstallSnapshot term={term} last={position} offset={offset} count={count}{done}"
-            )
+            let chunk = chunk(snapshot.position, *previous, commands, *is_last);
+            format!("InstallSnapshot term={term} {chunk}")
         }
         Message::SnapshotReply { position, held, .. } => {
-            format!("SnapshotReply term={term} last={position} offset={}", offset(*held))
+            format!("SnapshotReply term={term} {}", progress(*position, *held))
         }
-        _ => String::new(),
+        Message::Keepalive { .. } => format!("Keepalive term={term}"),
+
+        Message::CatchUp { last, .. } => format!("CatchUp after={last}"),
+        Message::CatchUpReply { previous, entries, .. } => {
+            format!("CatchUpReply term={term} prev={previous}{}", ranges(entries, term))
+        }
+        Message::CatchUpMembers { previous, entry, members, .. } => {
+            let change = configuration_entry(*previous, *entry, members, term);
+            format!("CatchUpReply term={term} {change}")
+        }
+        Message::CatchUpChunk { snapshot, previous, commands, is_last, .. } => {
+            let chunk = chunk(snapshot.position, *previous, commands, *is_last);
+            format!("CatchUpChunk term={term} {chunk}")
+        }
+        Message::CatchUpNextChunk { position, held, .. } => {
+            format!("CatchUpNextChunk {}", progress(*position, *held))
+        }
+
+        Message::ReadIndex { number, .. } => format!("ReadIndex term={term} id={number}"),
+        Message::ReadIndexReply { number, index, .. } => {
+            format!("ReadIndexReply term={term} id={number} index={index}")
+        }
+        Message::ClockQuery { .. } => "ClockQuery".into(),
+        Message::ClockReply { wall, .. } => format!("ClockReply {wall}"),
     }
 }
 
-/// The progress of a snapshot transfer: in parts if the snapshot is external, and else in commands.
-fn offset(index: Index) -> String {
-    Offset::decode(index).map_or_else(|| index.to_string(), |offset| offset.parts.to_string())
+/// The fields of the configuration entry after `previous`, whose term is `entry`.
+fn configuration_entry(
+    previous: Position,
+    entry: Term,
+    members: &Members,
+    current_term: u64,
+) -> String {
+    let index = previous.index.next();
+    let entries = range(index, index, entry.0, current_term);
+    format!("prev={previous} entries={entries} {}", configuration(members))
+}
+
+/// The fields of a chunk of the snapshot at `position`.
+fn chunk<T>(
+    position: Position,
+    previous: SnapshotOffset,
+    commands: &Entries<T>,
+    is_last: bool,
+) -> String {
+    let done = if is_last { " done" } else { "" };
+    format!("{} count={}{done}", progress(position, previous), commands.len())
+}
+
+/// The fields of an offset in the snapshot at `position`.
+fn progress(position: Position, offset: SnapshotOffset) -> String {
+    format!("last={position} offset={offset}")
 }
 
 /// The field with the index range of each batch, if there is one.
@@ -201,13 +221,6 @@ fn configuration(members: &Members) -> String {
 /// The heartbeat round of a message, if it has one.
 fn heartbeat_round<T>(message: &Message<T>) -> Option<u64> {
     match message {
-        // Log catch-up from a peer uses the field as a marker.
-        Message::Append { .. }
-        | Message::AppendReply { verdict: AppendResult::Conflict { .. }, .. }
-            if message.is_catch_up() =>
-        {
-            None
-        }
         Message::Append { round, .. } | Message::AppendReply { round, .. } => {
             (*round != 0).then_some(*round)
         }

@@ -10,22 +10,21 @@
 //! | `TimeoutNow` | leadership transfer (dissertation §3.10) | `TransferVote` to all voters |
 //! | `TransferVote` | RequestVote that overrides the leader's lease | `VoteReply` |
 //! | `ReadIndex` | a follower read (dissertation §6.4) | `ReadIndexReply` |
+//! | `CatchUp` | log catch-up from a peer: see `src/raft/catch_up.rs` | `CatchUpReply`, `CatchUpMembers` or `CatchUpChunk` |
+//! | `CatchUpNextChunk` | continues a snapshot in log catch-up | `CatchUpChunk` |
+//! | `Keepalive` | a follower is alive, but busy in a long step | none |
+//! | `ClockQuery` | reads a peer's wall clock, for the layer above Raft | `ClockReply` |
 //!
-//! Log catch-up from a peer reuses these messages with a reserved round number. A conflict response
-//! serves as the request, and an append or a snapshot chunk as the response: see
-//! `src/raft/catch_up.rs`.
-//!
-//! Every message carries a term. A node that sees a higher term adopts it and becomes a follower,
-//! and the sender of a stale request receives the current term. Pre-Vote is the exception: it
-//! carries a term that the sender has not entered.
+//! Every message of Raft carries a term. A node that sees a higher term adopts it and becomes a
+//! follower, and the sender of a stale request receives the current term. Pre-Vote is the exception:
+//! it carries a term that the sender has not entered.
 
 use alloc::boxed::Box;
 
-use crate::parts::Entries;
-use crate::{Index, Members, Position, Term};
+use transport::Time;
 
-/// The round number that marks catch-up messages. Leaders count up from 1 and never reach it.
-pub(crate) const CATCH_UP: u64 = u64::MAX;
+use crate::parts::{Entries, SnapshotOffset};
+use crate::{Index, Members, Position, Term};
 
 /// A message between two nodes. Clones share the entries.
 ///
@@ -50,6 +49,7 @@ pub(crate) const CATCH_UP: u64 = u64::MAX;
         deserialize = "T: crate::Command + serde::Deserialize<'de>"
     ))
 )]
+#[non_exhaustive]
 pub enum Message<T> {
     /// Pre-Vote request: asks whether the receiver would grant its vote (dissertation §9.6).
     PreVote {
@@ -131,9 +131,8 @@ pub enum Message<T> {
         round: u64,
         /// The snapshot's metadata.
         snapshot: Box<SnapshotMetadata>,
-        /// The chunk's offset: the number of commands before it. For an external snapshot it has
-        /// the top bit set, and holds the transfer's ID and the number of earlier chunks.
-        previous: Index,
+        /// The chunk's offset.
+        previous: SnapshotOffset,
         /// The commands, numbered from 1 within the snapshot.
         commands: Entries<T>,
         /// Whether this is the last chunk.
@@ -149,7 +148,7 @@ pub enum Message<T> {
         /// The snapshot's last included index and term.
         position: Position,
         /// The offset up to which the follower has the snapshot.
-        held: Index,
+        held: SnapshotOffset,
     },
     /// Makes the target of a leadership transfer start an election immediately (dissertation
     /// §3.10).
@@ -180,6 +179,75 @@ pub enum Message<T> {
         number: u64,
         /// The read index: the read can be served once this entry is applied.
         index: Index,
+    },
+    /// Tells a leader that its follower is alive, but busy in a long step. It acknowledges nothing.
+    Keepalive {
+        /// The follower's term.
+        term: Term,
+    },
+    /// Log catch-up: a node without a leader requests entries from a voter that has rejected its
+    /// pre-vote. That voter is the *source*.
+    CatchUp {
+        /// A term that the source has entered.
+        term: Term,
+        /// The last entry at which the two logs may match.
+        last: Position,
+    },
+    /// The response to `CatchUp`: the next entries. It commits nothing, and is not acknowledged.
+    CatchUpReply {
+        /// The term of the source's last entry.
+        term: Term,
+        /// The entry before the first one.
+        previous: Position,
+        /// The entries.
+        entries: Entries<T>,
+    },
+    /// The response to `CatchUp` if the next entry is a configuration entry.
+    CatchUpMembers {
+        /// The term of the source's last entry.
+        term: Term,
+        /// The entry before this one.
+        previous: Position,
+        /// The term of the entry.
+        entry: Term,
+        /// The new membership.
+        members: Box<Members>,
+    },
+    /// One chunk of a snapshot: the response to `CatchUp` if the next entry is compacted, and to
+    /// `CatchUpNextChunk`.
+    CatchUpChunk {
+        /// The term of the source's last entry.
+        term: Term,
+        /// The snapshot's metadata.
+        snapshot: Box<SnapshotMetadata>,
+        /// The chunk's offset.
+        previous: SnapshotOffset,
+        /// The commands, numbered from 1 within the snapshot.
+        commands: Entries<T>,
+        /// Whether this is the last chunk.
+        is_last: bool,
+    },
+    /// Requests the next chunk of a snapshot in log catch-up.
+    CatchUpNextChunk {
+        /// A term that the source has entered.
+        term: Term,
+        /// The snapshot's last included index and term.
+        position: Position,
+        /// The offset up to which the requester has the snapshot.
+        held: SnapshotOffset,
+    },
+    /// Requests a reading of the receiver's wall clock. It serves a layer above Raft that shares
+    /// this message type, such as `replica`. [`Raft`](crate::Raft) neither sends nor answers it.
+    ClockQuery {
+        /// The sender's monotonic time.
+        sent_at: Time,
+    },
+    /// The response to a `ClockQuery`.
+    ClockReply {
+        /// The time in the query, from which its sender computes the round trip.
+        sent_at: Time,
+        /// The reading of the wall clock.
+        wall: Time,
     },
 }
 
@@ -215,7 +283,8 @@ pub enum AppendResult {
 }
 
 impl<T> Message<T> {
-    /// The term the message carries.
+    /// The term that the message carries. A clock query and its response have none, and return
+    /// term 0.
     #[must_use]
     pub const fn term(&self) -> Term {
         match self {
@@ -231,7 +300,14 @@ impl<T> Message<T> {
             | Self::TimeoutNow { term }
             | Self::TransferVote { term, .. }
             | Self::ReadIndex { term, .. }
-            | Self::ReadIndexReply { term, .. } => *term,
+            | Self::ReadIndexReply { term, .. }
+            | Self::Keepalive { term }
+            | Self::CatchUp { term, .. }
+            | Self::CatchUpReply { term, .. }
+            | Self::CatchUpMembers { term, .. }
+            | Self::CatchUpChunk { term, .. }
+            | Self::CatchUpNextChunk { term, .. } => *term,
+            Self::ClockQuery { .. } | Self::ClockReply { .. } => Term(0),
         }
     }
 
@@ -239,22 +315,33 @@ impl<T> Message<T> {
     /// entries from a voter that rejected its pre-vote.
     ///
     /// ```
-    /// use raft_core::parts::AppendResult;
     /// use raft_core::{Index, Message, Position, Term};
     /// let last = Position { term: Term(2), index: Index(7) };
-    /// let verdict = AppendResult::Conflict { previous: last.index, hint: last };
-    /// let request = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
-    /// assert!(request.is_catch_up());
+    /// assert!(Message::<u64>::CatchUp { term: Term(3), last }.is_catch_up());
+    /// assert!(!Message::<u64>::PreVote { term: Term(3), last }.is_catch_up());
     /// ```
     #[must_use]
     pub const fn is_catch_up(&self) -> bool {
         matches!(
             self,
-            Self::Append { round: CATCH_UP, .. }
-                | Self::AppendReply { round: CATCH_UP, .. }
-                | Self::AppendMembers { round: CATCH_UP, .. }
-                | Self::InstallSnapshot { round: CATCH_UP, .. }
-                | Self::SnapshotReply { round: CATCH_UP, .. }
+            Self::CatchUp { .. }
+                | Self::CatchUpReply { .. }
+                | Self::CatchUpMembers { .. }
+                | Self::CatchUpChunk { .. }
+                | Self::CatchUpNextChunk { .. }
         )
+    }
+
+    /// Whether the message is a chunk of a snapshot, from a leader or in log catch-up. A link should
+    /// let other messages overtake it.
+    ///
+    /// ```
+    /// use raft_core::{Message, Term};
+    /// let is_bulk = Message::<u64>::is_snapshot_chunk;
+    /// assert!(!is_bulk(&Message::TimeoutNow { term: Term(3) }));
+    /// ```
+    #[must_use]
+    pub const fn is_snapshot_chunk(&self) -> bool {
+        matches!(self, Self::InstallSnapshot { .. } | Self::CatchUpChunk { .. })
     }
 }

@@ -1,11 +1,11 @@
-//! Construction of AppendEntries and InstallSnapshot requests, for leaders and for log catch-up.
+//! Construction of the messages with entries or snapshot chunks, for leaders and for log catch-up.
 
 use alloc::boxed::Box;
 
 use super::membership::Membership;
 use super::sizing::Sizer;
 use crate::compaction::Snapshot;
-use crate::parts::{Entries, SnapshotMetadata};
+use crate::parts::{Entries, SnapshotMetadata, SnapshotOffset};
 use crate::{Batch, Command, Config, Index, Log, Message, Position, Term};
 
 /// The sender's log, and the fields that all its requests share.
@@ -131,14 +131,58 @@ pub(super) fn position_before<T>(log: &Log<T>, next: Index) -> Position {
     Position { term: term.unwrap_or_default(), index }
 }
 
+/// The term and round that the messages of a snapshot transfer carry.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Envelope {
+    pub(super) term: Term,
+    /// The leader's heartbeat round; `None` in catch-up from a peer.
+    pub(super) round: Option<u64>,
+}
+
+impl Envelope {
+    pub(super) const fn leader(term: Term, round: u64) -> Self {
+        Self { term, round: Some(round) }
+    }
+
+    pub(super) const fn catch_up(term: Term) -> Self {
+        Self { term, round: None }
+    }
+
+    /// Builds the message for the chunk at the offset `previous`.
+    pub(super) fn chunk<T>(
+        self,
+        head: SnapshotMetadata,
+        previous: SnapshotOffset,
+        commands: Entries<T>,
+        is_last: bool,
+    ) -> Message<T> {
+        let Self { term, round } = self;
+        let snapshot = Box::new(head);
+        match round {
+            Some(round) => {
+                Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }
+            }
+            None => Message::CatchUpChunk { term, snapshot, previous, commands, is_last },
+        }
+    }
+
+    /// Builds the receiver's report that it has the snapshot at `position` up to `held`.
+    pub(super) const fn progress<T>(self, position: Position, held: SnapshotOffset) -> Message<T> {
+        let Self { term, round } = self;
+        match round {
+            Some(round) => Message::SnapshotReply { term, round, position, held },
+            None => Message::CatchUpNextChunk { term, position, held },
+        }
+    }
+}
+
 /// Builds the snapshot chunk after `previous`.
 pub(super) fn next_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
     config: &Config,
     sizer: &Sizer<T>,
-    term: Term,
-    round: u64,
+    envelope: Envelope,
 ) -> Outgoing<T> {
     let end = snapshot.commands.last().index;
     let commands = fitting_entries(&snapshot.commands, previous.next(), end, config, sizer);
@@ -148,8 +192,7 @@ pub(super) fn next_part<T: Command>(
     let last = commands.last().unwrap_or(previous);
     let is_last = last >= end;
 
-    let snapshot = head(snapshot);
-    let message = Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last };
+    let message = envelope.chunk(head(snapshot), previous.into(), commands, is_last);
     Outgoing { message, last, weight_bytes }
 }
 
@@ -157,14 +200,11 @@ pub(super) fn next_part<T: Command>(
 pub(super) fn empty_part<T: Command>(
     snapshot: &Snapshot<T>,
     previous: Index,
-    term: Term,
-    round: u64,
+    envelope: Envelope,
 ) -> Message<T> {
-    let snapshot = head(snapshot);
-    let commands = Entries::none();
-    Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
+    envelope.chunk(head(snapshot), previous.into(), Entries::none(), false)
 }
 
-fn head<T>(snapshot: &Snapshot<T>) -> Box<SnapshotMetadata> {
-    Box::new(SnapshotMetadata { position: snapshot.position, members: snapshot.members.clone() })
+fn head<T>(snapshot: &Snapshot<T>) -> SnapshotMetadata {
+    SnapshotMetadata { position: snapshot.position, members: snapshot.members.clone() }
 }

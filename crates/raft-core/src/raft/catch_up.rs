@@ -11,10 +11,9 @@
 //! | searching | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → fetching from that voter |
 //! | fetching | stores the source's entries and requests more | the source grants its pre-vote, or stops as `sources` defines → searching |
 //!
-//! The source keeps no state, except the view of an external snapshot. It sends the append or
-//! snapshot chunk that the leader of its last entry could have sent. Requests and responses carry
-//! the round [`CATCH_UP`]. No leader reaches that round, so a version without catch-up ignores the
-//! request.
+//! The source keeps no state, except the view of an external snapshot. It sends the entries or the
+//! snapshot chunk that the leader of its last entry could have sent, without a commit index or a
+//! heartbeat round.
 //!
 //! # Safety (figure 3)
 //!
@@ -44,12 +43,11 @@
 
 use transport::{Context, NodeId};
 
-use super::appends::{Sender, next_part};
+use super::appends::{Envelope, Sender, next_part};
 use super::follower::{Payload, is_well_formed};
-use super::snapshots::{Chunk, Received};
+use super::snapshots::{Chunk, Received, Source};
 use super::{Raft, RoleState};
-use crate::message::CATCH_UP;
-use crate::parts::AppendResult;
+use crate::parts::SnapshotOffset;
 use crate::{Command, Index, Message, Position, Term};
 
 /// Serving catch-up requests.
@@ -75,9 +73,8 @@ impl<T: Command> Raft<T> {
             return self.serve_chunk(to, Index(0), cx);
         }
 
-        // Build the message that the leader of the last entry's term could have sent, since this
-        // log is a prefix of that leader's log. It carries no commit index, because catch-up
-        // commits nothing.
+        // Select what the leader of the last entry's term could have sent, since this log is a
+        // prefix of that leader's log. The response has no commit index and no round.
         let sender = Sender {
             log: &self.log,
             members: &self.members,
@@ -85,27 +82,37 @@ impl<T: Command> Raft<T> {
             sizer: &self.sizer,
             term: self.log.last().term,
             commit: Index(0),
-            round: CATCH_UP,
+            round: 0,
         };
-        if let Some(next) = sender.append(shared.next(), &mut None, false) {
-            self.reply(to, next.message, cx);
-        }
+        let response = match sender.append(shared.next(), &mut None, false).map(|it| it.message) {
+            Some(Message::Append { term, previous, entries, .. }) => {
+                Message::CatchUpReply { term, previous, entries }
+            }
+            Some(Message::AppendMembers { term, previous, entry, members, .. }) => {
+                Message::CatchUpMembers { term, previous, entry, members }
+            }
+            _ => return,
+        };
+        self.reply(to, response, cx);
     }
 
-    /// Handles a request for the next chunk: the requester has `held` commands of the snapshot at
-    /// `position`.
+    /// Handles a request for the next chunk: the requester has the snapshot at `position` up to
+    /// `held`.
     #[cold]
     pub(super) fn serve_next_chunk(
         &mut self,
         to: NodeId,
         position: Position,
-        held: Index,
+        held: SnapshotOffset,
         cx: &mut Context<'_, Self>,
     ) {
         if self.serves_catch_up(to, cx) {
             if self.config.has_external_snapshots() {
-                return self.on_view_reply(to, CATCH_UP, held, cx);
+                return self.on_view_reply(to, None, held, cx);
             }
+            let Some(held) = held.commands() else {
+                return self.ignore();
+            };
 
             // An offset is meaningless in another snapshot, so a newer one is sent from its start.
             let newest = self.snapshots.newest.as_ref();
@@ -130,8 +137,8 @@ impl<T: Command> Raft<T> {
         if self.config.has_external_snapshots() {
             self.serve_view(to, cx);
         } else if let Some(snapshot) = &self.snapshots.newest {
-            let term = self.log.last().term;
-            let next = next_part(snapshot, previous, &self.config, &self.sizer, term, CATCH_UP);
+            let envelope = Envelope::catch_up(self.log.last().term);
+            let next = next_part(snapshot, previous, &self.config, &self.sizer, envelope);
             self.reply(to, next.message, cx);
         }
     }
@@ -147,8 +154,7 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
-        let verdict = AppendResult::Conflict { previous: last.index, hint: last };
-        self.reply(source, Message::AppendReply { term, round: CATCH_UP, verdict }, cx);
+        self.reply(source, Message::CatchUp { term, last }, cx);
     }
 
     /// Whether to accept a catch-up message with this term from this node.
@@ -213,30 +219,29 @@ impl<T: Command> Raft<T> {
 
     /// Stores a snapshot chunk from the source, and requests the next one.
     #[cold]
-    pub(super) fn catch_up_chunk(
-        &mut self,
-        from: NodeId,
-        term: Term,
-        chunk: Chunk<T>,
-        cx: &mut Context<'_, Self>,
-    ) {
+    pub(super) fn catch_up_chunk(&mut self, chunk: Chunk<T>, cx: &mut Context<'_, Self>) {
+        if !self.is_plausible_chunk(&chunk, cx) {
+            return self.ignore();
+        }
+
+        let Source { node: from, term, .. } = chunk.source;
         let position = chunk.head.position;
         self.note_catch_up_response(from, chunk.commands.weight_bytes(), cx.now());
         if !self.accepts_catch_up(from, term, cx) || self.has_snapshot(position) {
             return;
         }
-        if self.config.has_external_snapshots() {
-            return self.stage_part(CATCH_UP, chunk, cx);
-        }
+        let Some(previous) = chunk.previous.commands() else {
+            return self.stage_part(None, chunk, cx);
+        };
 
-        match self.receive(chunk, cx) {
+        match self.receive(previous, chunk, cx) {
             Received::Complete => self.request_more(from, term, cx),
             // Another request would double every later chunk.
             Received::Duplicate(_) => {}
             Received::UpTo(held) => {
                 self.wait_for(from, cx);
-                let reply = Message::SnapshotReply { term, round: CATCH_UP, position, held };
-                self.reply(from, reply, cx);
+                let request = Message::CatchUpNextChunk { term, position, held: held.into() };
+                self.reply(from, request, cx);
             }
         }
     }

@@ -2,7 +2,8 @@
 //! and membership. `views` sends such a snapshot, and `staging` receives it.
 //!
 //! A checkpoint record without chunks marks the compaction. A transfer uses the messages of
-//! ordinary snapshots, with an [`Offset`] in place of the number of commands.
+//! ordinary snapshots, with an [`ExternalOffset`](crate::parts::ExternalOffset) in place of the
+//! number of commands.
 //!
 //! # Invariants
 //!
@@ -23,7 +24,8 @@ use transport::{Context, Time, Token, Warning};
 use super::Raft;
 use super::staging::Incoming;
 use super::views::View;
-use crate::compaction::{Snapshot, SnapshotReport, SnapshotTask, ViewId};
+use crate::compaction::{Snapshot, SnapshotReport, SnapshotTask};
+use crate::parts::SnapshotOffset;
 use crate::record::Durable;
 use crate::{Command, Config, Index, Log, Position, RecoverError, Term};
 
@@ -55,42 +57,6 @@ impl<T> External<T> {
             storing: 0,
             is_installing: false,
         }
-    }
-}
-
-/// An offset in a transfer. Messages encode it as one integer: the top bit is set, followed by 23
-/// bits for the transfer ID and 40 bits for the part count.
-///
-/// Two views of one state may order their commands differently, so the position does not identify
-/// a transfer.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) struct Offset {
-    pub(super) transfer: u64,
-    /// The number of parts before this offset.
-    pub(crate) parts: u64,
-}
-
-impl Offset {
-    const EXTERNAL_FLAG: u64 = 1 << 63;
-    const PARTS_BITS: u32 = 40;
-    const PARTS_MASK: u64 = (1 << Self::PARTS_BITS) - 1;
-
-    pub(super) const fn new(view: ViewId, parts: u64) -> Self {
-        Self { transfer: view.0 % (Self::EXTERNAL_FLAG >> Self::PARTS_BITS), parts }
-    }
-
-    /// `None` for an offset in an ordinary snapshot.
-    pub(crate) const fn decode(Index(bits): Index) -> Option<Self> {
-        if bits & Self::EXTERNAL_FLAG == 0 {
-            return None;
-        }
-        Some(Self::new(ViewId(bits >> Self::PARTS_BITS), bits & Self::PARTS_MASK))
-    }
-
-    pub(super) const fn encode(self) -> Index {
-        Index(
-            Self::EXTERNAL_FLAG | self.transfer << Self::PARTS_BITS | self.parts & Self::PARTS_MASK,
-        )
     }
 }
 
@@ -127,8 +93,12 @@ impl<T: Command> Raft<T> {
 
     /// Whether a chunk at `offset` matches this node's snapshot kind (external or ordinary). Warns
     /// on a mismatch.
-    pub(super) fn check_snapshot_kind(&self, offset: Index, cx: &mut Context<'_, Self>) -> bool {
-        let is_own = Offset::decode(offset).is_some() == self.config.has_external_snapshots();
+    pub(super) fn check_snapshot_kind(
+        &self,
+        offset: SnapshotOffset,
+        cx: &mut Context<'_, Self>,
+    ) -> bool {
+        let is_own = offset.external().is_some() == self.config.has_external_snapshots();
         if !is_own {
             let reason = "a peer sent another kind of snapshot: \
                        enable external snapshots on all nodes or on none";

@@ -15,7 +15,6 @@ use transport::{Context, NodeId, weakness};
 
 use super::link_delay::LinkDelay;
 use super::{Raft, RoleState};
-use crate::message::CATCH_UP;
 use crate::parts::{AppendResult, Entries};
 use crate::{Batch, Command, Index, Members, Message, Position, Record, Term};
 
@@ -60,10 +59,6 @@ impl<T: Command> Raft<T> {
         round: u64,
         cx: &mut Context<'_, Self>,
     ) {
-        if round == CATCH_UP {
-            return self.catch_up_entries(from, term, previous, payload, cx);
-        }
-
         // Only a lagging node allows for a slow link. Any other detects a dead leader on time.
         // The silence before an append that leaves a gap was a loss.
         let last = self.log.last();

@@ -44,7 +44,7 @@ impl<T: Command> Raft<T> {
         };
         let progress = &mut leadership.peers[slot];
 
-        // A rejection at index 0 is a keepalive.
+        // No peer can lose index 0. It rejects it only in a request of an earlier term.
         if rejected == Index(0) || rejected > progress.matched {
             return;
         }

@@ -13,12 +13,13 @@ use alloc::sync::Arc;
 
 use transport::{Context, Time};
 
-use super::appends::{Outgoing, empty_part, next_part};
+use super::appends::{Envelope, Outgoing, empty_part, next_part};
 use super::chunk_groups::GROUP_CHUNKS_MAX;
 use super::leader::Leadership;
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::compaction::Snapshot;
+use crate::parts::SnapshotOffset;
 use crate::{Command, Index, Position};
 
 impl<T: Command> Raft<T> {
@@ -65,7 +66,7 @@ impl<T: Command> Raft<T> {
         else {
             return;
         };
-        let round = leadership.round;
+        let envelope = Envelope::leader(self.term, leadership.round);
         let (Some(progress), Some(&peer)) =
             (leadership.peers.get_mut(slot), self.members.roster().ids().get(slot))
         else {
@@ -86,7 +87,7 @@ impl<T: Command> Raft<T> {
             let mut bytes = 0_usize;
             for _ in 0..group_chunks {
                 let Outgoing { message, last, weight_bytes } =
-                    next_part(snapshot, sent, &self.config, &self.sizer, self.term, round);
+                    next_part(snapshot, sent, &self.config, &self.sizer, envelope);
                 cx.send_early(peer, message);
                 install.record_weight(weight_bytes);
                 sent = last;
@@ -130,7 +131,8 @@ impl<T: Command> Raft<T> {
             && let Some(&peer) = self.members.roster().ids().get(slot)
         {
             install.probed(round, cx.now());
-            cx.send_early(peer, empty_part(snapshot, install.previous(), self.term, round));
+            let envelope = Envelope::leader(self.term, round);
+            cx.send_early(peer, empty_part(snapshot, install.previous(), envelope));
         }
     }
 
@@ -140,7 +142,7 @@ impl<T: Command> Raft<T> {
         slot: usize,
         round: u64,
         position: Position,
-        held: Index,
+        held: SnapshotOffset,
         cx: &mut Context<'_, Self>,
     ) {
         if !self.record_response(slot, round, cx) {
@@ -150,8 +152,9 @@ impl<T: Command> Raft<T> {
         if self.config.has_external_snapshots()
             && let Some(&peer) = self.members.roster().ids().get(slot)
         {
-            self.on_view_reply(peer, round, held, cx);
-        } else if let RoleState::Leader(leadership) = &mut self.role
+            self.on_view_reply(peer, Some(round), held, cx);
+        } else if let Some(held) = held.commands()
+            && let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = leadership.peers.get_mut(slot)
             && let Mode::Installing(install) = &mut progress.mode
         {

@@ -4,7 +4,7 @@
 //! | partial snapshot | chunks come from | when it is complete |
 //! |---|---|---|
 //! | `taking` | the application, one per request | it replaces the log up to its position |
-//! | `incoming` | InstallSnapshot messages | it replaces the whole log, and the application restores it |
+//! | `incoming` | a leader, or the source of log catch-up | it replaces the whole log, and the application restores it |
 //!
 //! Each chunk is an ordinary record. A checkpoint record completes the snapshot: it holds the
 //! position, membership, term and vote, and allows older records to be deleted. After a crash
@@ -32,8 +32,7 @@ use transport::{Context, NodeId, RequestId, Token, Warning};
 use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::Snapshot;
-use crate::message::CATCH_UP;
-use crate::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
+use crate::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata, SnapshotOffset};
 use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
@@ -88,7 +87,7 @@ impl Source {
 pub(super) struct Chunk<T> {
     pub(super) source: Source,
     pub(super) head: SnapshotMetadata,
-    pub(super) previous: Index,
+    pub(super) previous: SnapshotOffset,
     pub(super) commands: Entries<T>,
     pub(super) is_last: bool,
 }
@@ -367,26 +366,17 @@ impl<T: Command> Raft<T> {
     ) {
         let Source { node: from, term, .. } = chunk.source;
         let position = chunk.head.position;
-        if round != CATCH_UP && !self.has_snapshot(position) {
+        if !self.has_snapshot(position) {
             self.measure_leader_link(term, chunk.commands.weight_bytes(), cx.now());
         }
-        if term < self.term && round != CATCH_UP {
+        if term < self.term {
             let verdict =
                 AppendResult::Conflict { previous: position.index, hint: Position::default() };
             return self.reject_stale_leader(from, verdict, cx);
         }
 
-        // A correct sender never has an entry from a future term, or at the maximum index.
-        let is_forged = position.term > term || position.index == Index(u64::MAX);
-        if matches!(self.role, RoleState::Leader(_)) || is_forged {
+        if !self.is_plausible_chunk(&chunk, cx) {
             return self.ignore();
-        }
-        if !self.check_snapshot_kind(chunk.previous, cx) {
-            return self.ignore();
-        }
-
-        if round == CATCH_UP {
-            return self.catch_up_chunk(from, term, chunk, cx);
         }
         self.follow(from, cx);
 
@@ -401,21 +391,34 @@ impl<T: Command> Raft<T> {
             return self.respond_now(from, round, AppendResult::Matched { index }, cx);
         }
 
-        if self.config.has_external_snapshots() {
-            return self.stage_part(round, chunk, cx);
-        }
-        match self.receive(chunk, cx) {
+        let Some(previous) = chunk.previous.commands() else {
+            return self.stage_part(Some(round), chunk, cx);
+        };
+        match self.receive(previous, chunk, cx) {
             Received::Complete => {
                 let index = position.index;
                 self.respond(from, round, AppendResult::Matched { index }, cx);
             }
             Received::UpTo(held) | Received::Duplicate(held) => {
                 let term = self.term;
-                let reply = Message::SnapshotReply { term, round, position, held };
+                let reply = Message::SnapshotReply { term, round, position, held: held.into() };
                 // The response waits for the disk, which paces the transfer.
                 self.reply(from, reply, cx);
             }
         }
+    }
+
+    /// Whether a correct peer could have sent the chunk to this node.
+    pub(super) fn is_plausible_chunk(&self, chunk: &Chunk<T>, cx: &mut Context<'_, Self>) -> bool {
+        let term = chunk.source.term;
+        let position = chunk.head.position;
+
+        // A correct sender never has an entry from a future term, or at the maximum index.
+        let is_forged = position.term > term || position.index == Index(u64::MAX);
+        if matches!(self.role, RoleState::Leader(_)) || is_forged {
+            return false;
+        }
+        self.check_snapshot_kind(chunk.previous, cx)
     }
 
     /// Whether this node already has every entry that the snapshot at `position` covers.
@@ -423,9 +426,14 @@ impl<T: Command> Raft<T> {
         position.index <= self.commit || self.log.term_at(position.index) == Some(position.term)
     }
 
-    /// Stores a chunk, and installs the snapshot if it was the last.
-    pub(super) fn receive(&mut self, chunk: Chunk<T>, cx: &mut Context<'_, Self>) -> Received {
-        let Chunk { source, head, previous, commands, is_last } = chunk;
+    /// Stores the chunk after `previous` commands, and installs the snapshot if it was the last.
+    pub(super) fn receive(
+        &mut self,
+        previous: Index,
+        chunk: Chunk<T>,
+        cx: &mut Context<'_, Self>,
+    ) -> Received {
+        let Chunk { source, head, commands, is_last, .. } = chunk;
         let SnapshotMetadata { position, members } = head;
 
         // A sender never returns to an older snapshot, so such a chunk was delayed.

@@ -30,7 +30,6 @@ use transport::{Context, NodeId, Time};
 
 use super::{Raft, RoleState};
 use crate::config::nanos;
-use crate::message::CATCH_UP;
 use crate::{Command, Message, Term};
 
 /// The number of election timeouts after which the silent source of a snapshot counts as down.
@@ -105,12 +104,8 @@ impl<T: Command> Raft<T> {
         match &self.snapshots.incoming {
             Some((_, partial)) if self.partial_snapshot_source() == Some(voter) => {
                 let position = partial.position();
-                let held = partial.held();
-                self.reply(
-                    voter,
-                    Message::SnapshotReply { term, round: CATCH_UP, position, held },
-                    cx,
-                );
+                let held = partial.held().into();
+                self.reply(voter, Message::CatchUpNextChunk { term, position, held }, cx);
             }
             _ => self.request_log(voter, term, self.log.last(), cx),
         }

@@ -22,12 +22,13 @@ use alloc::boxed::Box;
 
 use transport::Context;
 
-use super::external::{Offset, WINDOW_PARTS};
+use super::appends::Envelope;
+use super::external::WINDOW_PARTS;
 use super::snapshots::{Chunk, Source};
 use super::{Raft, RoleState};
 use crate::compaction::SnapshotTask;
-use crate::parts::{AppendResult, SnapshotMetadata};
-use crate::{Command, Message, Position};
+use crate::parts::{AppendResult, ExternalOffset, SnapshotMetadata};
+use crate::{Command, Position};
 
 /// The transfer that fills the staging area.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -35,21 +36,26 @@ pub(super) struct Incoming {
     pub(super) source: Source,
     pub(super) head: SnapshotMetadata,
     /// The offset after the last part passed to the application.
-    received: Offset,
+    received: ExternalOffset,
     /// The number of parts that the application has stored.
     stored: u64,
     has_last: bool,
-    /// The latest round among the transfer's messages.
-    round: u64,
+    /// The latest round among the transfer's messages; `None` in catch-up from a peer.
+    round: Option<u64>,
 }
 
 impl<T: Command> Raft<T> {
-    /// Handles a part or a probe of a snapshot that this log lacks.
+    /// Handles a part or a probe of a snapshot that this log lacks. Catch-up has no `round`.
     #[cold]
-    pub(super) fn stage_part(&mut self, round: u64, chunk: Chunk<T>, cx: &mut Context<'_, Self>) {
+    pub(super) fn stage_part(
+        &mut self,
+        round: Option<u64>,
+        chunk: Chunk<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
         let Chunk { source, head, previous, commands, is_last } = chunk;
         let position = head.position;
-        let Some(offset) = Offset::decode(previous).filter(|_| !self.external.is_installing) else {
+        let Some(offset) = previous.external().filter(|_| !self.external.is_installing) else {
             return;
         };
         if position.index <= self.config.last_applied {
@@ -74,7 +80,7 @@ impl<T: Command> Raft<T> {
             }
             // A transfer can only begin with its first part, so respond with offset 0.
             if offset.parts > 0 || !is_wanted {
-                let none = Offset { parts: 0, ..offset };
+                let none = ExternalOffset { parts: 0, ..offset };
                 return self.acknowledge(source, round, position, none, cx);
             }
 
@@ -122,16 +128,15 @@ impl<T: Command> Raft<T> {
     fn acknowledge(
         &mut self,
         source: Source,
-        round: u64,
+        round: Option<u64>,
         position: Position,
-        held: Offset,
+        held: ExternalOffset,
         cx: &mut Context<'_, Self>,
     ) {
         // A response confirms the sender's leadership, so it is for the current term only.
         if source.is_catch_up || source.term == self.term {
-            let term = source.term;
-            let held = held.encode();
-            self.reply(source.node, Message::SnapshotReply { term, round, position, held }, cx);
+            let envelope = Envelope { term: source.term, round };
+            self.reply(source.node, envelope.progress(position, held.into()), cx);
         }
     }
 
@@ -154,9 +159,9 @@ impl<T: Command> Raft<T> {
 
         // Use round 0 while parts are pending. If the response echoed a probe's round, the sender
         // would treat those parts as lost.
-        let round = if is_idle || source.is_catch_up { round } else { 0 };
+        let round = round.map(|round| if is_idle { round } else { 0 });
         self.note_catch_up_progress(source, cx);
-        self.acknowledge(source, round, position, Offset { parts: stored, ..received }, cx);
+        self.acknowledge(source, round, position, ExternalOffset { parts: stored, ..received }, cx);
 
         if is_idle && has_last {
             self.begin_installation(position);
@@ -190,7 +195,7 @@ impl<T: Command> Raft<T> {
     fn adopt(
         &mut self,
         source: Source,
-        round: u64,
+        round: Option<u64>,
         head: SnapshotMetadata,
         cx: &mut Context<'_, Self>,
     ) {
@@ -203,7 +208,9 @@ impl<T: Command> Raft<T> {
         }
 
         // If the installation outlasted the sender's term, no response is needed.
-        if !source.is_catch_up && source.term == self.term {
+        if let Some(round) = round
+            && source.term == self.term
+        {
             self.respond(source.node, round, AppendResult::Matched { index }, cx);
         } else if source.is_catch_up && self.accepts_catch_up(source.node, source.term, cx) {
             self.request_more(source.node, source.term, cx);

@@ -22,21 +22,20 @@
 //! - A view's ID is the sequence number of a record written for it. Catch-up waits for that record,
 //!   and a restarted leader has a new term, so no peer sees one ID for two views.
 
-use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::fmt::Display;
 
 use transport::{Context, NodeId, Time, Warning};
 
-use super::external::{Offset, WINDOW_PARTS};
+use super::appends::Envelope;
+use super::external::WINDOW_PARTS;
 use super::link_delay::transmit_ns_max;
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::{SnapshotTask, ViewId};
-use crate::message::CATCH_UP;
-use crate::parts::{Entries, SnapshotMetadata};
+use crate::parts::{Entries, ExternalOffset, SnapshotMetadata, SnapshotOffset};
 use crate::{Batch, Command, Index, Message, Position, Term};
 
 /// A view, and its transfer to one peer.
@@ -70,16 +69,10 @@ pub(super) struct View<T> {
 /// for a repeated request serves as the probe.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Probe {
-    round: u64,
+    /// `None` in catch-up.
+    round: Option<u64>,
     acknowledged: u64,
     sent: u64,
-}
-
-/// The term and round that the messages of a transfer carry.
-#[derive(Clone, Copy, Debug)]
-struct Envelope {
-    term: Term,
-    round: u64,
 }
 
 /// How far the application has read a view.
@@ -99,14 +92,13 @@ impl<T> View<T> {
     /// Builds the message for the part at offset `parts`.
     fn message(
         &self,
-        Envelope { term, round }: Envelope,
+        envelope: Envelope,
         parts: u64,
         commands: Entries<T>,
         is_last: bool,
     ) -> Option<Message<T>> {
-        let snapshot = Box::new(self.head.clone()?);
-        let previous = Offset::new(self.id, parts).encode();
-        Some(Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last })
+        let previous = ExternalOffset::new(self.id, parts);
+        Some(envelope.chunk(self.head.clone()?, previous.into(), commands, is_last))
     }
 }
 
@@ -168,14 +160,14 @@ impl<T: Command> Raft<T> {
             // With at most one part acknowledged, no probe is needed: a peer that lost it responds
             // with offset 0.
             view.probe = (view.acknowledged > 1).then_some(Probe {
-                round: CATCH_UP,
+                round: None,
                 acknowledged: view.acknowledged,
                 sent: view.sent,
             });
 
             // A request after the last part means that the peer restarted during the installation.
             // Its response to a probe shows whether it needs a new view.
-            let envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
+            let envelope = Envelope::catch_up(self.log.last().term);
             if view.reading == ReadState::Complete
                 && view.parts.is_empty()
                 && let Some(probe) = view.message(envelope, view.sent, Entries::none(), false)
@@ -349,14 +341,14 @@ impl<T: Command> Raft<T> {
 
         // Catch-up uses the term of the last entry. A leader uses its own, and mirrors the transfer
         // in the peer's progress, from which heartbeats detect a stall.
-        let mut envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
+        let mut envelope = Envelope::catch_up(self.log.last().term);
         let mut install = None;
         let mut slow_start = None;
         if let (Some(term), RoleState::Leader(leadership)) = (view.term, &mut self.role)
             && let Some(slot) = self.members.roster().slot(view.peer)
             && let Some(progress) = leadership.peers.get_mut(slot)
         {
-            envelope = Envelope { term, round: leadership.round };
+            envelope = Envelope::leader(term, leadership.round);
             progress.install(position, cx.now());
             if matches!(progress.mode, Mode::Installing(it) if it.held < view.held) {
                 progress.widen_window();
@@ -427,9 +419,9 @@ impl<T: Command> Raft<T> {
 
         let probe = at.and_then(|at| self.external.views.get_mut(at)).and_then(|view| {
             let probe =
-                view.message(Envelope { term, round }, view.sent, Entries::none(), false)?;
+                view.message(Envelope::leader(term, round), view.sent, Entries::none(), false)?;
             view.probe.get_or_insert(Probe {
-                round,
+                round: Some(round),
                 acknowledged: view.acknowledged,
                 sent: view.sent,
             });
@@ -441,26 +433,25 @@ impl<T: Command> Raft<T> {
         cx.send_early(peer, probe.unwrap_or(heartbeat));
     }
 
-    /// Handles a response: the peer has stored the parts before `held`.
+    /// Handles a response: the peer has stored the parts before `held`. Catch-up has no `round`.
     #[cold]
     pub(super) fn on_view_reply(
         &mut self,
         peer: NodeId,
-        round: u64,
-        held: Index,
+        round: Option<u64>,
+        held: SnapshotOffset,
         cx: &mut Context<'_, Self>,
     ) {
-        let Some(at) = self.view_of(peer, (round != CATCH_UP).then_some(self.term)) else {
+        let Some(at) = self.view_of(peer, round.and(Some(self.term))) else {
             return;
         };
-        let (Some(view), Some(held)) = (self.external.views.get_mut(at), Offset::decode(held))
-        else {
+        let (Some(view), Some(held)) = (self.external.views.get_mut(at), held.external()) else {
             return;
         };
 
         // A delayed response may belong to an earlier view, whose parts were different.
         let end = view.acknowledged + view.parts.len() as u64;
-        if held != Offset::new(view.id, held.parts) || held.parts > end {
+        if held != ExternalOffset::new(view.id, held.parts) || held.parts > end {
             return;
         }
         let probe = view.probe.take_if(|probe| round >= probe.round);

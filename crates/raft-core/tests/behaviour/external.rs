@@ -121,7 +121,7 @@ impl Net {
     /// Removes and returns the snapshot parts and probes in flight from node 1 to node 3.
     fn take_parts(&mut self) -> Vec<Message<u64>> {
         let mut messages = self.take(ONE, THREE);
-        messages.retain(|message| matches!(message, Message::InstallSnapshot { .. }));
+        messages.retain(Message::is_snapshot_chunk);
         messages
     }
 

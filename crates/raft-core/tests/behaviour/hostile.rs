@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use raft_core::parts::{AppendResult, Entries, SnapshotMetadata};
+use raft_core::parts::{AppendResult, Entries, ExternalOffset, SnapshotMetadata, SnapshotOffset};
 use raft_core::{
     Batch, Config, Event, Index, Members, Message, Position, Raft, Record, Request, Role, Term,
 };
@@ -12,7 +12,7 @@ use transport::{
     Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
-use crate::common::messages::{matched, reply};
+use crate::common::messages::{in_catch_up, matched, reply};
 
 const STEPS_PER_RUN: usize = 100;
 
@@ -56,10 +56,41 @@ fn chain(random: &mut Seeded) -> Entries<u64> {
     chain
 }
 
+/// Turns one in four messages into its counterpart in log catch-up, if it has one.
+fn perhaps_catch_up(message: Message<u64>, random: &mut Seeded) -> Message<u64> {
+    if random.choose(4) > 0 {
+        return message;
+    }
+    match message {
+        Message::AppendReply { term, verdict: AppendResult::Conflict { hint, .. }, .. } => {
+            Message::CatchUp { term, last: hint }
+        }
+        Message::Append { term, previous, entries, .. } => {
+            Message::CatchUpReply { term, previous, entries }
+        }
+        Message::AppendMembers { term, previous, entry, members, .. } => {
+            Message::CatchUpMembers { term, previous, entry, members }
+        }
+        Message::InstallSnapshot { .. } => in_catch_up(message),
+        Message::SnapshotReply { term, position, held, .. } => {
+            Message::CatchUpNextChunk { term, position, held }
+        }
+        _ => message,
+    }
+}
+
+fn offset(random: &mut Seeded) -> SnapshotOffset {
+    if random.choose(8) == 0 {
+        ExternalOffset { transfer: number(random, 3), parts: number(random, 3) }.into()
+    } else {
+        index(random).into()
+    }
+}
+
 fn message(random: &mut Seeded) -> Message<u64> {
     let (term, granted) = (term(random), random.choose(2) == 0);
     let round = number(random, 3);
-    match random.choose(10) {
+    let message = match random.choose(10) {
         0 => Message::PreVote { term, last: position(random) },
         1 => Message::PreVoteReply { term, granted },
         2 => Message::Vote { term, last: position(random) },
@@ -85,7 +116,8 @@ fn message(random: &mut Seeded) -> Message<u64> {
             round,
             verdict: AppendResult::Conflict { previous: index(random), hint: position(random) },
         },
-    }
+    };
+    perhaps_catch_up(message, random)
 }
 
 fn members(random: &mut Seeded) -> Box<Members> {
@@ -98,16 +130,17 @@ fn members(random: &mut Seeded) -> Box<Members> {
     crate::common::members(&kinds[0], &kinds[1]).into()
 }
 
-/// A message for membership changes, snapshots, leadership transfer or follower reads.
+/// A message for membership changes, snapshots, leadership transfer, follower reads, keepalives or
+/// clocks.
 fn extension_message(random: &mut Seeded) -> Message<u64> {
     let (term, round, number) = (term(random), number(random, 3), number(random, 3));
-    match random.choose(12) {
+    let message = match random.choose(14) {
         0 => Message::TimeoutNow { term },
         1 => Message::ReadIndex { term, number },
         2 => Message::ReadIndexReply { term, number, index: index(random) },
         3 => Message::TransferVote { term, last: position(random) },
         4 => {
-            Message::SnapshotReply { term, round, position: position(random), held: index(random) }
+            Message::SnapshotReply { term, round, position: position(random), held: offset(random) }
         }
         5..=7 => Message::AppendMembers {
             term,
@@ -117,6 +150,8 @@ fn extension_message(random: &mut Seeded) -> Message<u64> {
             commit: index(random),
             round,
         },
+        8 => Message::Keepalive { term },
+        9 => Message::ClockQuery { sent_at: Time::from_nanos(number) },
         _ => {
             let commands = chain(random);
             let start = commands.start().unwrap_or_default();
@@ -131,12 +166,13 @@ fn extension_message(random: &mut Seeded) -> Message<u64> {
                     },
                     members: *members(random),
                 }),
-                previous: start.index.previous(),
+                previous: start.index.previous().into(),
                 commands,
                 is_last: random.choose(2) == 0,
             }
         }
-    }
+    };
+    perhaps_catch_up(message, random)
 }
 
 /// One node in an environment that violates the contract.
@@ -435,7 +471,7 @@ fn term_below_snapshot_term_is_rejected() {
         term,
         round,
         snapshot: Box::new(SnapshotMetadata { position, members: *members(&mut random) }),
-        previous: Index(0),
+        previous: Index(0).into(),
         commands: Entries::none(),
         is_last: true,
     };

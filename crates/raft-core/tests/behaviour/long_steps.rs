@@ -48,6 +48,7 @@ struct Node {
     now: Time,
     /// The messages of the last step.
     sent: Vec<(NodeId, Message<u64>)>,
+    reads_served: usize,
 }
 
 impl Node {
@@ -55,7 +56,15 @@ impl Node {
         let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
         let (raft, effects) = Raft::resume(&config, Vec::new()).unwrap();
         let (keepalives, monitor) = (Keepalives::default(), Monitor::default());
-        let mut node = Self { raft, effects, keepalives, monitor, now: Time::ZERO, sent: vec![] };
+        let mut node = Self {
+            raft,
+            effects,
+            keepalives,
+            monitor,
+            now: Time::ZERO,
+            sent: vec![],
+            reads_served: 0,
+        };
         node.step(Input::Start);
         node
     }
@@ -87,6 +96,7 @@ impl Node {
             match effect {
                 Effect::Send { to, message, .. } => self.sent.push((to, message)),
                 Effect::Emit { event: Event::Committed(_), .. } => has_delivered = true,
+                Effect::Emit { event: Event::Readable { .. }, .. } => self.reads_served += 1,
                 _ => {}
             }
         }
@@ -270,6 +280,37 @@ fn leader_waits_only_if_its_quorum_is_busy() {
     receive_keepalives(&mut node, TWO);
     assert_eq!(node.raft.peer_busy_time(), GAP / 2);
     assert!(!node.sent.iter().any(|(to, _)| *to != TWO), "no follower is idle");
+}
+
+#[test]
+fn keepalives_of_current_term_keep_the_quorum() {
+    assert_eq!(follower_and_keepalive().0.keepalive(), Message::Keepalive { term: Term(1) });
+
+    for (term, stays) in [(1, true), (0, false)] {
+        let mut node = Node::leader();
+        node.sync();
+        for _ in 0..40 {
+            node.receive(Message::Keepalive { term: Term(term) });
+            node.wake_after(GAP);
+        }
+        assert_eq!(node.raft.role() == Role::Leader, stays, "term {term}");
+        assert_eq!(node.raft.commit_index(), Index(0));
+    }
+}
+
+#[test]
+fn keepalive_confirms_no_read() {
+    let mut node = Node::leader();
+    node.sync();
+    node.receive_ack(1);
+    node.step(Input::Request(Request::Read { id: RequestId(1) }));
+    node.wake_after(Duration::ZERO);
+    let Some(&(_, Message::Append { round, .. })) = node.sent.last() else { panic!("no round") };
+
+    node.receive(Message::Keepalive { term: Term(1) });
+    assert_eq!(node.reads_served, 0);
+    node.receive(messages::reply(1, round, messages::matched(1)));
+    assert_eq!(node.reads_served, 1);
 }
 
 #[test]

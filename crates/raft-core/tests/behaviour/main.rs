@@ -14,6 +14,7 @@ mod invariants;
 mod leader_changes;
 mod load;
 mod long_steps;
+mod messages;
 #[cfg(feature = "serde")]
 mod on_runtime;
 mod paper;

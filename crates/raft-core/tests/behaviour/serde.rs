@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, quickcheck};
-use raft_core::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
+use raft_core::parts::{AppendResult, Checkpoint, Entries, ExternalOffset, SnapshotMetadata};
 use raft_core::{
     Batch, Config, Event, Index, Members, Message, Outcome, Position, Raft, Record, Refusal,
     Request, Term,
@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec};
-use transport::{NodeId, RequestId, Token};
+use transport::{NodeId, RequestId, Time, Token};
 
 fn round_trips<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
     let mut bytes = Vec::new();
@@ -67,8 +67,10 @@ impl Arbitrary for Any<Message<u64>> {
         let last = position(g);
         let (hint, previous) = (last, index);
         let position = last;
+        let external = ExternalOffset { transfer: round, parts: index.0 };
+        let sent_at = Time::from_nanos(round);
 
-        Self(match u8::arbitrary(g) % 14 {
+        Self(match u8::arbitrary(g) % 22 {
             0 => Message::PreVote { term, last },
             1 => Message::PreVoteReply { term, granted },
             2 => Message::Vote { term, last },
@@ -89,15 +91,34 @@ impl Arbitrary for Any<Message<u64>> {
                 term,
                 round,
                 snapshot: Box::new(SnapshotMetadata { position, members: members(g) }),
-                previous,
+                previous: index.into(),
                 commands: entries(g),
                 is_last: granted,
             },
-            8 => Message::SnapshotReply { term, round, position, held: index },
+            8 => Message::SnapshotReply { term, round, position, held: index.into() },
             9 => Message::TimeoutNow { term },
             10 => Message::TransferVote { term, last },
             11 => Message::ReadIndex { term, number: round },
             12 => Message::ReadIndexReply { term, number: round, index },
+            13 => Message::Keepalive { term },
+            14 => Message::CatchUp { term, last },
+            15 => Message::CatchUpReply { term, previous: last, entries: entries(g) },
+            16 => Message::CatchUpMembers {
+                term,
+                previous: last,
+                entry: term,
+                members: members(g).into(),
+            },
+            17 => Message::CatchUpChunk {
+                term,
+                snapshot: Box::new(SnapshotMetadata { position, members: members(g) }),
+                previous: external.into(),
+                commands: entries(g),
+                is_last: granted,
+            },
+            18 => Message::CatchUpNextChunk { term, position, held: external.into() },
+            19 => Message::ClockQuery { sent_at },
+            20 => Message::ClockReply { sent_at, wall: Time::from_nanos(index.0) },
             _ => Message::AppendReply {
                 term,
                 round,

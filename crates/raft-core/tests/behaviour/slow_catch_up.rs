@@ -27,9 +27,10 @@ type Net = Network<Raft<Row>>;
 
 fn bytes(message: &Message<Row>) -> usize {
     match message {
-        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
-            entries.weight_bytes()
-        }
+        Message::Append { entries, .. }
+        | Message::InstallSnapshot { commands: entries, .. }
+        | Message::CatchUpReply { entries, .. }
+        | Message::CatchUpChunk { commands: entries, .. } => entries.weight_bytes(),
         _ => 0,
     }
 }

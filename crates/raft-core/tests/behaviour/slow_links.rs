@@ -40,15 +40,16 @@ struct Link {
 
 fn bytes(message: &Message<Bytes>) -> usize {
     match message {
-        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
-            HEADER_BYTES + entries.weight_bytes()
-        }
+        Message::Append { entries, .. }
+        | Message::InstallSnapshot { commands: entries, .. }
+        | Message::CatchUpReply { entries, .. }
+        | Message::CatchUpChunk { commands: entries, .. } => HEADER_BYTES + entries.weight_bytes(),
         _ => HEADER_BYTES,
     }
 }
 
 const fn is_part(message: &Message<Bytes>) -> bool {
-    matches!(message, Message::InstallSnapshot { .. })
+    message.is_snapshot_chunk()
 }
 
 impl Link {

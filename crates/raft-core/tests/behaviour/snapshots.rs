@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::common::clients::Completion;
+use crate::common::messages::in_catch_up;
 use crate::common::messages::matched;
 use crate::common::{Net, at, entry};
 use raft_core::parts::{AppendResult, Entries, SnapshotMetadata};
@@ -155,7 +156,7 @@ fn stale_or_duplicate_snapshot_is_ignored() {
             position: at(1, index),
             members: crate::common::members(&[1, 2, 3], &[]),
         }),
-        previous: Index(previous),
+        previous: Index(previous).into(),
         commands: Entries::none(),
         is_last,
     };
@@ -177,7 +178,9 @@ fn stale_or_duplicate_snapshot_is_ignored() {
 
     // A later chunk arrives without the first one.
     let responses = net.inject(2, 1, install(60, 7, false));
-    assert!(matches!(responses[..], [Message::SnapshotReply { held: Index(0), .. }]));
+    assert!(
+        matches!(responses[..], [Message::SnapshotReply { held, .. }] if held == Index(0).into())
+    );
 }
 
 #[test]
@@ -467,13 +470,13 @@ fn local_snapshot_restarts_incoming_transfer() {
             term: Term(1),
             round: 0,
             snapshot: Box::new(SnapshotMetadata { position: at(1, 50), members }),
-            previous: Index(previous),
+            previous: Index(previous).into(),
             commands: Entries::new([commands]).unwrap(),
             is_last,
         }
     };
     let held = |responses: Vec<Message<u64>>| match responses[..] {
-        [Message::SnapshotReply { held, .. }] => held,
+        [Message::SnapshotReply { held, .. }] => held.commands().unwrap(),
         _ => panic!("{responses:?}"),
     };
 
@@ -483,52 +486,59 @@ fn local_snapshot_restarts_incoming_transfer() {
 }
 
 /// The first or last chunk of a two-chunk snapshot at index 50.
-fn part_of_two(term: u64, round: u64, is_last: bool, commands: [u64; 2]) -> Message<u64> {
+fn part_of_two(term: u64, is_last: bool, commands: [u64; 2]) -> Message<u64> {
     let previous = Index(if is_last { 2 } else { 0 });
     let commands = Batch::commands(Term(1), previous.next(), commands).unwrap();
     let members = crate::common::members(&[1, 2, 3], &[]);
     let snapshot = Box::new(SnapshotMetadata { position: at(1, 50), members });
     let (term, commands) = (Term(term), Entries::new([commands]).unwrap());
-    Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }
+    let previous = previous.into();
+    Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last }
 }
 
 // Two nodes may list the same state in different orders, for example from a hash map.
 #[test]
 fn chunks_of_different_sources_never_mix() {
     use transport::cluster::Cluster;
-    const CATCH_UP: u64 = u64::MAX;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
-    // The first chunk comes from node 1 in term 1. Each case gives the second sender, its term and
-    // round, and whether the follower restarts in between.
-    for (sender, term, round, restarts) in [
-        (two, 2, 0, false),
-        (one, 2, 0, false),
-        (two, 1, CATCH_UP, false),
-        (one, 1, CATCH_UP, false),
-        (two, 2, 0, true),
+    // The first chunk comes from node 1 in term 1. Each case gives the second sender, its term,
+    // whether it serves catch-up, and whether the follower restarts in between.
+    for (sender, term, is_catch_up, restarts) in [
+        (two, 2, false, false),
+        (one, 2, false, false),
+        (two, 1, true, false),
+        (one, 1, true, false),
+        (two, 2, false, true),
     ] {
-        let case = format!("{sender}, term {term}, round {round}, restarts: {restarts}");
+        let case = format!("{sender}, term {term}, catch-up: {is_catch_up}, restarts: {restarts}");
+        let part = |is_last, commands| {
+            let chunk = part_of_two(term, is_last, commands);
+            if is_catch_up { in_catch_up(chunk) } else { chunk }
+        };
         let config = |id| Config::new(id, ids).unwrap();
         let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
-        cluster.inject(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+        cluster.inject(three, one, part_of_two(1, false, [1, 2])).unwrap();
         let mut records = cluster.nodes()[&three].disk().durable().to_vec();
         if restarts {
             cluster.crash(three, usize::MAX).unwrap();
             cluster.restart(three).unwrap();
         }
-        if round == CATCH_UP {
+        if is_catch_up {
             // After two election timeouts it accepts catch-up messages.
             (0..2).for_each(|_| cluster.wake(three).unwrap());
         }
 
-        let responses =
-            cluster.inject(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
-        let is_empty =
-            |it: &Message<u64>| matches!(it, Message::SnapshotReply { held: Index(0), .. });
-        assert!(responses.iter().any(is_empty), "{case}: {responses:?}");
+        let responses = cluster.inject(three, sender, part(true, [2, 1])).unwrap();
+        let (position, held) = (at(1, 50), Index(0).into());
+        let restart = if is_catch_up {
+            Message::CatchUpNextChunk { term: Term(term), position, held }
+        } else {
+            Message::SnapshotReply { term: Term(term), round: 0, position, held }
+        };
+        assert!(responses.contains(&restart), "{case}: {responses:?}");
 
-        cluster.inject(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
-        cluster.inject(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+        cluster.inject(three, sender, part(false, [4, 3])).unwrap();
+        cluster.inject(three, sender, part(true, [2, 1])).unwrap();
 
         // An environment may keep the part of the first sender, although the checkpoint has made it
         // obsolete.
@@ -545,24 +555,23 @@ fn chunks_of_different_sources_never_mix() {
 
 #[test]
 fn catch_up_survives_stray_chunks_and_new_term() {
-    use crate::common::messages::CATCH_UP;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
     let config = |id| Config::new(id, ids).unwrap();
     let cluster = transport::cluster::Cluster::<raft_core::Raft<u64>>::new(ids, config);
     let mut cluster = cluster.start().unwrap();
     cluster.wake(three).unwrap();
-    let first = part_of_two(1, CATCH_UP, false, [1, 2]);
+    let first = in_catch_up(part_of_two(1, false, [1, 2]));
     cluster.inject(three, one, first.clone()).unwrap();
 
     let mut older = first.clone();
-    let Message::InstallSnapshot { snapshot, .. } = &mut older else { unreachable!() };
+    let Message::CatchUpChunk { snapshot, .. } = &mut older else { unreachable!() };
     snapshot.position = at(1, 40);
     for (sender, stray) in [(one, first.clone()), (one, older), (two, first)] {
         assert_eq!(cluster.inject(three, sender, stray).unwrap(), []);
     }
 
     // The source has meanwhile got the entry of a short-lived leader.
-    cluster.inject(three, one, part_of_two(2, CATCH_UP, true, [3, 4])).unwrap();
+    cluster.inject(three, one, in_catch_up(part_of_two(2, true, [3, 4]))).unwrap();
     assert_eq!(cluster.running(three).unwrap().commit_index(), Index(50));
 }
 
@@ -572,14 +581,14 @@ fn empty_snapshot_discards_earlier_chunks() {
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
     let config = |id| Config::new(id, ids).unwrap();
     let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
-    cluster.inject(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+    cluster.inject(three, one, part_of_two(1, false, [1, 2])).unwrap();
 
     // An environment may keep records that a checkpoint has made obsolete.
     let mut records = cluster.nodes()[&three].disk().durable().to_vec();
-    let Message::InstallSnapshot { snapshot, .. } = part_of_two(2, 0, false, [1, 2]) else {
+    let Message::InstallSnapshot { snapshot, .. } = part_of_two(2, false, [1, 2]) else {
         unreachable!("`part_of_two` returns InstallSnapshot");
     };
-    let (term, previous, commands) = (Term(2), Index(0), Entries::none());
+    let (term, previous, commands) = (Term(2), Index(0).into(), Entries::none());
     let empty =
         Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last: true };
     cluster.inject(three, two, empty).unwrap();

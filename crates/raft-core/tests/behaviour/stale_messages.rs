@@ -89,7 +89,7 @@ fn snapshot_response_of_earlier_term_confirms_no_read() {
     let Some(Message::Append { round, .. }) = net.take(1, 2).pop() else { panic!("no heartbeat") };
 
     for (term, completion) in [(1, None), (2, Some(Completion::Readable(Index(1))))] {
-        let (position, held) = (at(1, 1), Index(0));
+        let (position, held) = (at(1, 1), Index(0).into());
         net.inject(1, 2, Message::SnapshotReply { term: Term(term), round, position, held });
         assert_eq!(net.completion(read), completion);
     }
@@ -138,7 +138,7 @@ fn chunk(position: Position, number: u64, is_last: bool) -> Message<u64> {
         term: Term(2),
         round: 0,
         snapshot: SnapshotMetadata { position, members: members(&[1, 2, 3], &[]) }.into(),
-        previous: Index(number - 1),
+        previous: Index(number - 1).into(),
         commands: Entries::new([batch]).unwrap(),
         is_last,
     }

@@ -25,9 +25,10 @@ type Net = Network<Watched>;
 
 fn rows(message: &Message<Row>) -> usize {
     match message {
-        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
-            entries.weight_bytes() / ROW_BYTES
-        }
+        Message::Append { entries, .. }
+        | Message::InstallSnapshot { commands: entries, .. }
+        | Message::CatchUpReply { entries, .. }
+        | Message::CatchUpChunk { commands: entries, .. } => entries.weight_bytes() / ROW_BYTES,
         _ => 0,
     }
 }
@@ -201,7 +202,7 @@ fn unanswered_transfer_retains_at_most_one_snapshot() {
     net.stop(REMOTE);
     write(&mut net, STATE_ROWS + 10, 80);
     net.start_again(REMOTE);
-    net.drop_if(|it| matches!(it.message, Message::InstallSnapshot { .. }));
+    net.drop_if(|it| it.message.is_snapshot_chunk());
 
     // In a new term, the follower owes no acknowledgement, so its transfer gets the whole timeout.
     net.stop(LEADER);

@@ -2,15 +2,83 @@
 #![cfg(feature = "serde")]
 
 use quorum::{Expression, QuorumSystem};
+use raft_core::parts::{Entries, SnapshotMetadata};
 use raft_core::{Config, Index, Log, Members, Message, Raft, Record, Term};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
 use transport::{NodeId, Recover};
+
+use crate::common::messages::{conflict, reply};
+use crate::common::{Net, at, entry};
 
 #[test]
 fn first_release_encoding_is_unchanged() {
     let stored = include_str!("../data/stored.txt");
     assert_unchanged::<Message<u64>>("message", stored);
     assert_unchanged::<Record<u64>>("record", stored);
+}
+
+#[test]
+fn later_messages_keep_their_encoding() {
+    let stored = include_str!("../data/stored-messages.txt");
+    let names = stored.lines().skip(1).map(|line| line.split_once(' ').unwrap().0);
+    let messages: Vec<Message<u64>> = names.map(|name| fixture::value(name, stored)).collect();
+    assert_eq!(messages, crate::messages::samples());
+}
+
+#[test]
+fn message_variants_keep_their_indexes() {
+    assert_variants::<Message<u64>>(
+        "PreVote PreVoteReply Vote VoteReply Append AppendReply AppendMembers InstallSnapshot \
+         SnapshotReply TimeoutNow TransferVote ReadIndex ReadIndexReply Keepalive CatchUp \
+         CatchUpReply CatchUpMembers CatchUpChunk CatchUpNextChunk ClockQuery ClockReply",
+    );
+}
+
+/// Log catch-up, a follower's keepalive and a clock probe, as release 0.1.7 expressed them.
+fn messages_of_0_1_7() -> [Message<u64>; 7] {
+    let (term, round, previous, commit) = (Term(1), u64::MAX, at(1, 1), Index(0));
+    let members = crate::common::members(&[1, 2], &[]);
+    let position = at(1, 5);
+    let snapshot = Box::new(SnapshotMetadata { position, members: members.clone() });
+    let entries = Entries::new([entry(1, 2)]).unwrap();
+    let start = Index(0).into();
+    [
+        Message::Append { term, previous, entries, commit, round },
+        Message::AppendMembers {
+            term,
+            previous,
+            entry: term,
+            members: members.into(),
+            commit,
+            round,
+        },
+        Message::InstallSnapshot {
+            term,
+            round,
+            snapshot,
+            previous: start,
+            commands: Entries::none(),
+            is_last: true,
+        },
+        reply(1, round, conflict(0, at(0, 0))),
+        Message::SnapshotReply { term, round, position, held: start },
+        reply(1, 0, conflict(0, at(0, 0))),
+        Message::ReadIndexReply { term: Term(0), number: 4, index: Index(9) },
+    ]
+}
+
+/// A global snapshot stores the messages in flight, and delivers them after a restore.
+#[test]
+fn stored_messages_of_0_1_7_do_no_harm() {
+    for message in messages_of_0_1_7() {
+        let mut net = Net::new(3);
+        net.elect(1);
+        for receiver in [1, 2] {
+            assert_eq!(net.inject(receiver, 3, message.clone()), [], "{message:?}");
+            assert_eq!(net.node(receiver).leader(), Some(NodeId(1)), "{message:?}");
+            assert_eq!(net.log(receiver), [1], "{message:?}");
+        }
+    }
 }
 
 #[test]

@@ -13,8 +13,8 @@ type Delayed = Vec<Envelope<Message<u64>>>;
 
 #[derive(Clone, Copy, Debug)]
 struct Phase {
-    /// A node of an earlier version, without log catch-up; 0 for none.
-    legacy_node: u32,
+    /// A node whose catch-up messages are all lost; 0 for none.
+    lossy_node: u32,
     /// Selects a delayed append to deliver before the partition.
     released: Option<usize>,
     /// The node to isolate; 0 for none.
@@ -27,9 +27,9 @@ struct Phase {
 }
 
 impl Phase {
-    fn generate(legacy_node: u32, random: &mut Seeded) -> Self {
+    fn generate(lossy_node: u32, random: &mut Seeded) -> Self {
         Self {
-            legacy_node,
+            lossy_node,
             released: Some(random.choose(9) as usize).filter(|it| it % 3 == 0),
             isolated: random.choose(4) as u32,
             candidate: 1 + random.choose(3) as u32,
@@ -76,11 +76,13 @@ impl Phase {
     fn deliver(self, net: &mut Net, delayed: &mut Delayed) {
         while let Some(Envelope { source, target, message }) = net.wire.front() {
             let has_entries = match message {
-                Message::Append { entries, .. } => !entries.is_empty(),
-                Message::AppendMembers { .. } => true,
+                Message::Append { entries, .. } | Message::CatchUpReply { entries, .. } => {
+                    !entries.is_empty()
+                }
+                Message::AppendMembers { .. } | Message::CatchUpMembers { .. } => true,
                 _ => false,
             };
-            if message.is_catch_up() && [source.0, target.0].contains(&self.legacy_node) {
+            if message.is_catch_up() && [source.0, target.0].contains(&self.lossy_node) {
                 net.wire.pop_front();
             } else if self.delays_entries && has_entries {
                 delayed.extend(net.wire.pop_front());
@@ -101,8 +103,8 @@ fn run_seed(seed: u64) -> usize {
     let disk = |id: u32| records(3, None, LOGS[logs[id as usize - 1]]);
     let mut net = Net::seeded(3, seed, |config| config, disk);
 
-    let legacy_node = Some(random.choose(12) as u32).filter(|&node| node <= 3).unwrap_or(0);
-    let phases: Vec<Phase> = (0..12).map(|_| Phase::generate(legacy_node, &mut random)).collect();
+    let lossy_node = Some(random.choose(12) as u32).filter(|&node| node <= 3).unwrap_or(0);
+    let phases: Vec<Phase> = (0..12).map(|_| Phase::generate(lossy_node, &mut random)).collect();
     let mut delayed = Delayed::new();
     let late = phases.iter().filter(|phase| phase.run(&mut net, &mut delayed)).count();
 

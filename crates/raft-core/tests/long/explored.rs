@@ -68,9 +68,8 @@ fn log_catch_up_is_safe() {
         .with_wakes(2)
         .with_crashes(1)
         .sometimes("the second candidate fetches a command from a peer", |view| {
-            let is_catch_up = |it: &Envelope<Message<u64>>| {
-                it.message.is_catch_up() && matches!(it.message, Message::Append { .. })
-            };
+            let is_catch_up =
+                |it: &Envelope<Message<u64>>| matches!(it.message, Message::CatchUpReply { .. });
             view.messages().any(is_catch_up)
         })
         .run()

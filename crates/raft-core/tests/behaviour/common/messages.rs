@@ -18,18 +18,18 @@ pub(crate) fn append(
     }
 }
 
-/// The round number of catch-up messages.
-pub(crate) const CATCH_UP: u64 = u64::MAX;
-
 /// A catch-up response with entries.
 pub(crate) fn log_response(term: u64, previous: Position, entries: &[Batch<u64>]) -> Message<u64> {
-    Message::Append {
-        term: Term(term),
-        previous,
-        entries: Entries::new(entries.iter().cloned()).unwrap(),
-        commit: Index(0),
-        round: CATCH_UP,
-    }
+    let entries = Entries::new(entries.iter().cloned()).unwrap();
+    Message::CatchUpReply { term: Term(term), previous, entries }
+}
+
+/// A leader's snapshot chunk, as the source of log catch-up would send it.
+pub(crate) fn in_catch_up(chunk: Message<u64>) -> Message<u64> {
+    let Message::InstallSnapshot { term, snapshot, previous, commands, is_last, .. } = chunk else {
+        panic!("expected a chunk, got {chunk:?}");
+    };
+    Message::CatchUpChunk { term, snapshot, previous, commands, is_last }
 }
 
 pub(crate) fn reply(term: u64, round: u64, verdict: AppendResult) -> Message<u64> {

@@ -255,8 +255,7 @@ impl Net {
 
     /// Drops the snapshot chunks in flight, and delivers all other messages.
     pub(crate) fn deliver_all_but_snapshots(&mut self) {
-        let is_part = |message: &Message<u64>| matches!(message, Message::InstallSnapshot { .. });
-        self.wire.retain(|envelope| !is_part(&envelope.message));
+        self.wire.retain(|envelope| !envelope.message.is_snapshot_chunk());
         self.deliver_all();
     }
 

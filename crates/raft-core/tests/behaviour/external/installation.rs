@@ -1,11 +1,12 @@
 //! Installation of external snapshots: atomicity, and the receiver's behaviour while it installs.
 
 use raft_core::compaction::{SnapshotReport, SnapshotTask};
-use raft_core::parts::{Entries, SnapshotMetadata};
+use raft_core::parts::{Entries, ExternalOffset, SnapshotMetadata, SnapshotOffset};
 use raft_core::{Batch, Index, Members, Position, Term};
 
 use super::*;
 use crate::common::database::State;
+use crate::common::messages::in_catch_up;
 
 /// Node 3 has stored all parts, and its paused database has a pending `Install` task.
 fn installing() -> Net {
@@ -119,17 +120,17 @@ fn stale_leader_gets_no_ack() {
 }
 
 /// A message with the only part of a snapshot, or with one of its later parts.
-fn part(term: u64, index: u64, offset: u64, round: u64) -> Message<u64> {
+fn part(term: u64, index: u64, previous: impl Into<SnapshotOffset>) -> Message<u64> {
     let position = Position { term: Term(1), index: Index(index) };
     let snapshot =
         Box::new(SnapshotMetadata { position, members: Members::majority(ALL).unwrap() });
     let commands = Entries::new([Batch::commands(Term(1), Index(1), [index]).unwrap()]).unwrap();
-    let (term, previous) = (Term(term), Index(offset));
-    Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
+    let (term, previous) = (Term(term), previous.into());
+    Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last: false }
 }
 
-/// The encoded offset of the first part of an external snapshot.
-const FIRST: u64 = 1 << 63;
+/// The offset of the first part of an external snapshot.
+const FIRST: ExternalOffset = ExternalOffset { transfer: 0, parts: 0 };
 
 #[test]
 fn delayed_first_part_keeps_staging_area() {
@@ -137,7 +138,7 @@ fn delayed_first_part_keeps_staging_area() {
     net.begin_transfer();
     net.work(THREE, 1);
     net.submit(THREE, Action::Work);
-    net.inject(THREE, ONE, part(1, 5, FIRST, 0)).unwrap();
+    net.inject(THREE, ONE, part(1, 5, FIRST)).unwrap();
     net.converge();
     assert_eq!(net.node(ONE).opened, 1);
 }
@@ -145,10 +146,10 @@ fn delayed_first_part_keeps_staging_area() {
 #[test]
 fn catch_up_switches_source_only_after_timeout() {
     let mut net = Net::lagging();
-    net.inject(THREE, ONE, part(1, 5, FIRST, u64::MAX)).unwrap();
+    net.inject(THREE, ONE, in_catch_up(part(1, 5, FIRST))).unwrap();
     for (pause_ms, staged) in [(400, 5), (800, 6)] {
         net.run_ms(pause_ms);
-        net.inject(THREE, TWO, part(1, 6, FIRST, u64::MAX)).unwrap();
+        net.inject(THREE, TWO, in_catch_up(part(1, 6, FIRST))).unwrap();
         assert_eq!(net.node(THREE).staged, [staged]);
     }
 }
@@ -156,11 +157,11 @@ fn catch_up_switches_source_only_after_timeout() {
 #[test]
 fn snapshot_kind_mismatch_is_rejected() {
     let mut net = Net::lagging();
-    net.inject(THREE, ONE, part(1, 5, 0, 0)).unwrap();
+    net.inject(THREE, ONE, part(1, 5, Index(0))).unwrap();
     assert_eq!(net.node(THREE).warnings, ["snapshot-kind-mismatch"]);
 
     let mut ordinary = Cluster::<crate::common::Raft>::new(ALL, config).start().unwrap();
-    assert_eq!(ordinary.inject(THREE, ONE, part(1, 5, FIRST, 0)).unwrap(), []);
+    assert_eq!(ordinary.inject(THREE, ONE, part(1, 5, FIRST)).unwrap(), []);
     assert_eq!(ordinary.process(THREE).unwrap().ignored(), 1);
 }
 
@@ -178,8 +179,9 @@ fn unexpected_reports_and_offsets_are_ignored() {
     net.submit(THREE, Action::Work);
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
-    *held = held.plus(1 << 30);
+    *held = ExternalOffset { parts: 1 << 30, ..held.external().unwrap() }.into();
     assert_eq!(net.inject(ONE, THREE, reply).unwrap(), []);
-    net.inject(THREE, ONE, part(1, ROWS + 1, u64::MAX, 0)).unwrap();
+    let last = ExternalOffset { transfer: u64::MAX, parts: u64::MAX };
+    net.inject(THREE, ONE, part(1, ROWS + 1, last)).unwrap();
     net.converge();
 }

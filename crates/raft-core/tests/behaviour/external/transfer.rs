@@ -1,6 +1,7 @@
 //! Sending external snapshots: views, flow control, retransmission and log retention.
 
 use raft_core::compaction::{SnapshotReport, SnapshotTask};
+use raft_core::parts::ExternalOffset;
 use raft_core::status::PeerState;
 use raft_core::{Index, Position, Record, Term};
 use transport::Input;
@@ -83,7 +84,8 @@ fn delayed_response_does_not_restart_transfer() {
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     net.inject(ONE, THREE, reply.clone()).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
-    *held = held.previous();
+    let offset = held.external().unwrap();
+    *held = ExternalOffset { parts: offset.parts - 1, ..offset }.into();
     net.inject(ONE, THREE, reply).unwrap();
     net.converge();
     assert_eq!(net.node(ONE).opened, 1);
@@ -154,9 +156,10 @@ fn intercept_first_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
 
 /// Runs the cluster until `count` parts are in flight, then removes and returns them.
 fn wait_for_parts(net: &mut Net, count: usize) -> Vec<Message<u64>> {
-    let is_part = |message: &_| matches!(message, Message::InstallSnapshot { .. });
-    net.run_until(|net| net.wire.iter().filter(|it| is_part(&it.message)).count() >= count)
-        .unwrap();
+    net.run_until(|net| {
+        net.wire.iter().filter(|it| it.message.is_snapshot_chunk()).count() >= count
+    })
+    .unwrap();
     net.take_parts()
 }
 
@@ -434,9 +437,10 @@ fn task_of_abandoned_transfer_acknowledges_nothing() {
     let mut first = wait_for_parts(&mut net, 1).remove(0);
     net.inject(THREE, ONE, first.clone()).unwrap();
 
-    // The same part begins another transfer: in the wire format, bits 40 to 62 identify it.
+    // The same part begins another transfer.
     let Message::InstallSnapshot { previous, .. } = &mut first else { unreachable!() };
-    previous.0 ^= 1 << 40;
+    let offset = previous.external().unwrap();
+    *previous = ExternalOffset { transfer: offset.transfer ^ 1, ..offset }.into();
     net.inject(THREE, ONE, first).unwrap();
     net.wire.clear();
 

@@ -7,15 +7,13 @@
 use std::time::Duration;
 
 use crate::common::clients::Completion;
-use crate::common::messages::{
-    CATCH_UP, append, conflict, log_response, pre_vote_granted, reply, vote,
-};
+use crate::common::messages::{append, log_response, pre_vote_granted, vote};
 use crate::common::{Net, at, entry, records};
-use raft_core::{Message, Position, Role};
+use raft_core::{Message, Position, Role, Term};
 use transport::NodeId;
 
 fn log_request(term: u64, last: Position) -> Message<u64> {
-    reply(term, CATCH_UP, conflict(last.index.0, last))
+    Message::CatchUp { term: Term(term), last }
 }
 
 /// Only node 3 reaches a quorum of five. Node 1 is isolated.
@@ -86,13 +84,12 @@ fn hub_fetches_snapshot_after_compaction() {
     }
 }
 
-/// Node 3 campaigns. The `legacy` nodes run an earlier version, which ignores catch-up messages.
-fn campaign_with_legacy_nodes(net: &mut Net, legacy: &[u32]) {
+/// Node 3 campaigns. Its catch-up requests to the `unreachable` nodes are lost.
+fn campaign_with_lost_requests(net: &mut Net, unreachable: &[u32]) {
     for _ in 0..6 {
         net.time_out(3);
         while let Some(packet) = net.wire.front() {
-            let is_upgraded = |node: NodeId| !legacy.contains(&node.0);
-            if packet.message.is_catch_up() && !is_upgraded(packet.target) {
+            if packet.message.is_catch_up() && unreachable.contains(&packet.target.0) {
                 net.wire.pop_front();
             } else {
                 net.deliver(0);
@@ -102,12 +99,12 @@ fn campaign_with_legacy_nodes(net: &mut Net, legacy: &[u32]) {
 }
 
 #[test]
-fn catch_up_needs_one_upgraded_voter() {
-    for (legacy, leader) in [(&[2, 4][..], Some(3)), (&[2, 4, 5], None)] {
+fn one_responding_voter_suffices() {
+    for (unreachable, leader) in [(&[2, 4][..], Some(3)), (&[2, 4, 5], None)] {
         let mut net = Net::with_logs(2, &[&[1, 2], &[1, 2], &[1], &[1, 2], &[1, 2]]);
         partition_into_star(&mut net);
-        campaign_with_legacy_nodes(&mut net, legacy);
-        assert_eq!(net.leader(), leader, "without {legacy:?}");
+        campaign_with_lost_requests(&mut net, unreachable);
+        assert_eq!(net.leader(), leader, "without {unreachable:?}");
         // Once the network heals, a leader is elected in both cases.
         net.heal();
         net.run_ms(1_000);
@@ -272,6 +269,14 @@ fn request_is_ignored_with_live_leader() {
     assert_eq!(net.inject(1, 3, log_request()), []);
     net.advance(Duration::from_millis(151));
     assert_eq!(net.inject(2, 3, log_request()).len(), 1);
+}
+
+#[test]
+fn request_of_non_member_is_ignored() {
+    let config = |config: raft_core::Config| config.allow_membership_changes();
+    let mut net = Net::seeded(3, 1, config, |_| records(2, None, &[1, 2]));
+    assert_eq!(net.inject(1, 9, log_request(2, at(1, 1))), []);
+    assert_eq!(net.inject(1, 2, log_request(2, at(1, 1))).len(), 1);
 }
 
 #[test]

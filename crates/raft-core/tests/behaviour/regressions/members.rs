@@ -233,7 +233,7 @@ fn node_campaigns_until_removal_commits() {
     net.wire.clear();
     net.crash(1, 9);
     net.restart(1);
-    // Node 2 could also fetch the entry, but not from a release without log catch-up.
+    // Node 2 could also fetch the entry by log catch-up, so check that node 1 campaigns.
     net.time_out(1);
     assert_eq!(net.role(1), Role::PreCandidate);
     net.run_ms(3_000);
