@@ -36,6 +36,8 @@ impl<V: Value + Debug> Describe for Paxos<V> {
                 let accepted = accepted_field(accepted.as_ref());
                 format!("RejoinReply id={number} promised={promised} {accepted}")
             }
+            Message::Probe { kind, serial } => format!("Probe kind={kind:?} serial={serial}"),
+            Message::Receipt { kind, serial } => format!("Receipt kind={kind:?} serial={serial}"),
         }
     }
 

@@ -7,6 +7,7 @@
 //! | `Ask` | periodic poll for the decision | `Decided`, or none |
 //! | `Question` | quorum read for a `Learn` request | `Answer`, `Decided` |
 //! | `Rejoin` | state transfer after storage loss | `State`, `Decided` |
+//! | `Probe` | flow control for large values | `Receipt`, `Decided`, or none |
 //!
 //! Each response other than `Decided` carries the ballot or number of its request, so a stale
 //! response never counts for a newer request.
@@ -25,6 +26,7 @@ use crate::{Ballot, Proposal};
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum Message<V> {
     /// Phase 1a: a proposer requests a promise.
     Prepare {
@@ -90,6 +92,40 @@ pub enum Message<V> {
         /// The last accepted proposal.
         accepted: Option<Proposal<V>>,
     },
+    /// Flow control for large values: asks whether the earlier messages on this link have arrived.
+    Probe {
+        /// The reason for the probe.
+        kind: ProbeKind,
+        /// The number of large values that the sender has sent to the receiver, modulo 2¹⁶.
+        serial: u16,
+    },
+    /// The response to a `Probe`: the messages before it have arrived or are lost. It reports no
+    /// state of the acceptor.
+    Receipt {
+        /// The kind of the probe.
+        kind: ProbeKind,
+        /// The serial number of the probe.
+        serial: u16,
+    },
+}
+
+/// The reason for a [`Message::Probe`].
+///
+/// ```
+/// use paxos_core::{Message, ProbeKind};
+/// let offer = Message::<u64>::Probe { kind: ProbeKind::Offer, serial: 0 };
+/// assert_eq!(offer.ballot(), None);
+/// ```
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
+pub enum ProbeKind {
+    /// Directly follows a large value, so its receipt measures the transfer.
+    Trailer,
+    /// Replaces a retransmission, while the last large value has no receipt.
+    Repeat,
+    /// Offers a large decision, which the receipt requests.
+    Offer,
 }
 
 impl<V> Message<V> {
@@ -107,7 +143,9 @@ impl<V> Message<V> {
             | Self::Question { .. }
             | Self::Answer { .. }
             | Self::Rejoin { .. }
-            | Self::State { .. } => None,
+            | Self::State { .. }
+            | Self::Probe { .. }
+            | Self::Receipt { .. } => None,
         }
     }
 

@@ -367,8 +367,12 @@ impl<V: Value> Paxos<V> {
             return self.ignore();
         }
 
-        if self.pace(from, &message, cx) {
-            return;
+        // Flow control reports no acceptor state, so it also runs on a node without records.
+        self.time_transfer(&message, cx);
+        match message {
+            Message::Probe { kind, serial } => return self.on_probe(from, kind, serial, cx),
+            Message::Receipt { kind, serial } => return self.on_receipt(from, kind, serial, cx),
+            _ => {}
         }
 
         // A node that has lost records may have forgotten a promise, so it must not act as an
@@ -398,6 +402,8 @@ impl<V: Value> Paxos<V> {
             Message::Rejoin { number } => self.on_rejoin(from, number, cx),
             // A late response to a completed rejoin.
             Message::State { .. } => {}
+            // Handled above.
+            Message::Probe { .. } | Message::Receipt { .. } => {}
         }
     }
 

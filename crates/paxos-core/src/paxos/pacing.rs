@@ -1,12 +1,13 @@
 //! Flow control for large values: no timeout repeats or preempts a copy that is still in transit.
 //!
-//! A *probe* is a `Question` with a reserved number, and its `Answer` is a *receipt*. A probe
-//! queues behind earlier messages, so its receipt shows that they have arrived or are lost.
+//! A `Probe` queues behind earlier messages, so its `Receipt` shows that they have arrived or are
+//! lost.
 //!
 //! | event | action |
 //! |---|---|
 //! | a `Promise`, `Accept` or `State` has a large value | sends it, and a probe behind it |
 //! | the same, before that peer's receipt | sends only a probe |
+//! | the first `Rejoin` request of a restart | sends the large state or decision at once |
 //! | a receipt, after an `Accept` was withheld | sends it, if the peer has not accepted |
 //! | a request, at a node that knows a large decision | sends a probe that offers the decision |
 //! | such an offer, at an undecided node | sends a receipt, unless it has just taken another peer's offer |
@@ -23,15 +24,12 @@
 //! # Invariants
 //!
 //! - Safety does not depend on this module. It only drops messages and delays ballots, and a
-//!   receipt never claims that an acceptor is empty.
+//!   receipt reports no state of the acceptor.
 //! - A receipt releases at most one copy.
 //! - Small values cause no probe and no delay.
 //! - A wait counts as a transfer only as far as the size of the value explains it on the slowest
 //!   supported link. The rest is a round trip, an fsync or a pause. The exception is a duel in which a
 //!   wait exceeds the longest backoff: the value may have queued behind those of other instances.
-//!
-//! A node of release 0.1.3 or earlier responds to a probe as to any `Question`, which serves as a
-//! receipt. While it rejoins, it responds to none: see [`NONCE_TAG`].
 
 use core::hash::{Hash, Hasher};
 
@@ -39,17 +37,12 @@ use transport::internal::SortedMap;
 use transport::{Context, NodeId, Time};
 
 use super::{Activity, Paxos};
-use crate::{Config, Message, Value};
+use crate::{Config, Message, ProbeKind, Value};
 
 /// Up to this size, a copy costs little more than a probe and its receipt with their headers.
 const SMALL_BYTES_MAX: usize = 256;
 /// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
 const BYTE_NS_MAX: u64 = 16_000;
-/// The first bytes of the nonce of a rejoining node that responds to probes. Any other node gets a
-/// copy without a receipt when it has repeated its request 1, 2, 4, … times.
-const NONCE_TAG: [u8; 2] = *b"pr";
-/// Where that series starts for a tagged nonce, which an earlier release can draw by chance.
-const REJOINS_BEFORE_COPY: u32 = 64;
 /// The longest delay of a ballot, in maximum retransmission timeouts. An outage can look like the
 /// slow transfer of a large value.
 const HOLD_TIMEOUTS_MAX: u64 = 256;
@@ -81,7 +74,6 @@ struct Link {
     proposal_bytes: usize,
     /// Whether a message was withheld since the last copy.
     has_withheld: bool,
-    repeated_rejoins: u32,
 }
 
 /// The time that this node leaves to other proposers.
@@ -99,39 +91,9 @@ struct Source {
     exclusive_until: Time,
 }
 
-/// The number of a probe: 40 fixed bits, 8 for the kind, and 16 for the serial. Queries have random
-/// numbers, of which fewer than one in 2⁴⁶ are reserved.
-#[derive(Clone, Copy, Debug)]
-struct Probe {
-    kind: Kind,
-    serial: u16,
-}
-
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Kind {
-    /// Directly behind a copy, so its receipt measures the transfer.
-    Trailer = 0,
-    Repeat = 1,
-    /// The sender knows the decision.
-    Offer = 2,
-}
-
-impl Probe {
-    const PREFIX: u64 = u64::from_be_bytes(*b"probe\0\0\0");
-
-    fn parse(number: u64) -> Option<Self> {
-        let kinds = [Kind::Trailer, Kind::Repeat, Kind::Offer].into_iter();
-        kinds.map(|kind| Self { kind, serial: number as u16 }).find(|it| it.number() == number)
-    }
-
-    const fn number(self) -> u64 {
-        Self::PREFIX | (self.kind as u64) << 16 | self.serial as u64
-    }
-}
-
 impl Link {
-    const fn probe<V>(&self, kind: Kind) -> Message<V> {
-        Message::Question { number: Probe { kind, serial: self.serial }.number() }
+    const fn probe<V>(&self, kind: ProbeKind) -> Message<V> {
+        Message::Probe { kind, serial: self.serial }
     }
 
     const fn on_copy(&mut self, now: Time) {
@@ -143,13 +105,6 @@ impl Link {
 
 pub(super) fn is_large(value: &impl Value) -> bool {
     value.weight_bytes() > SMALL_BYTES_MAX
-}
-
-/// The nonce of a rejoin. It keeps 48 random bits.
-pub(super) fn tag_nonce(random: u64) -> u64 {
-    let mut bytes = random.to_be_bytes();
-    bytes[..NONCE_TAG.len()].copy_from_slice(&NONCE_TAG);
-    u64::from_be_bytes(bytes)
 }
 
 /// The size of the message's proposal, if it has a large one.
@@ -185,33 +140,23 @@ impl Pacing {
         let link = self.links.entry(to).or_default();
         if link.busy_since.is_some() {
             link.has_withheld = true;
-            return cx.send(to, link.probe(Kind::Repeat));
+            return cx.send(to, link.probe(ProbeKind::Repeat));
         }
 
         link.on_copy(cx.now());
         link.proposal_bytes = bytes;
         cx.send(to, message);
-        cx.send(to, link.probe(Kind::Trailer));
+        cx.send(to, link.probe(ProbeKind::Trailer));
     }
 
     /// Offers a large decision. The request may have crossed a copy from this or any other node.
     pub(super) fn offer<V: Value>(&mut self, to: NodeId, cx: &mut Context<'_, Paxos<V>>) {
-        cx.send_early(to, self.links.entry(to).or_default().probe(Kind::Offer));
+        cx.send_early(to, self.links.entry(to).or_default().probe(ProbeKind::Offer));
     }
 
-    /// Counts a `Rejoin` request with a large response. Returns whether a copy is due, even
-    /// without a receipt.
-    pub(super) fn on_rejoin(&mut self, from: NodeId, nonce: u64, is_repeated: bool) -> bool {
-        let link = self.links.entry(from).or_default();
-        let repeats = if is_repeated { link.repeated_rejoins.saturating_add(1) } else { 0 };
-        link.repeated_rejoins = repeats;
-
-        let repeats_min = if tag_nonce(nonce) == nonce { REJOINS_BEFORE_COPY } else { 1 };
-        let is_due = !is_repeated || repeats >= repeats_min && repeats.is_power_of_two();
-        if is_due {
-            link.busy_since = None;
-        }
-        is_due
+    /// Stops waiting for the receipt of a peer that has lost its records.
+    pub(super) fn reset_link(&mut self, peer: NodeId) {
+        self.links.entry(peer).or_default().busy_since = None;
     }
 
     fn busy_since(&self, peer: NodeId) -> Option<Time> {
@@ -220,31 +165,13 @@ impl Pacing {
 }
 
 impl<V: Value> Paxos<V> {
-    /// Handles probes and receipts, and times arriving values. Returns whether the message needs no
-    /// further handling.
-    pub(super) fn pace(
-        &mut self,
-        from: NodeId,
-        message: &Message<V>,
-        cx: &mut Context<'_, Self>,
-    ) -> bool {
+    /// Measures the transfer if the message brings a large value that this node has expected.
+    pub(super) fn time_transfer(&mut self, message: &Message<V>, cx: &mut Context<'_, Self>) {
         if let Some(bytes) = large_proposal_bytes(message)
             && let Some(since) = self.pacing.expected_since.take()
         {
             self.hold_after_transfer(since, bytes, cx);
         }
-
-        let (Message::Question { number } | Message::Answer { number, .. }) = *message else {
-            return false;
-        };
-        let Some(probe) = Probe::parse(number) else {
-            return false;
-        };
-        match message {
-            Message::Question { .. } => self.on_probe(from, probe, cx),
-            _ => self.on_receipt(from, probe, cx),
-        }
-        true
     }
 
     /// Starts to time the value that may follow a new promise. In a duel, a value can belong to any
@@ -276,8 +203,14 @@ impl<V: Value> Paxos<V> {
         true
     }
 
-    fn on_probe(&mut self, from: NodeId, probe: Probe, cx: &mut Context<'_, Self>) {
-        if probe.kind == Kind::Offer {
+    pub(super) fn on_probe(
+        &mut self,
+        from: NodeId,
+        kind: ProbeKind,
+        serial: u16,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if kind == ProbeKind::Offer {
             // A request to all peers brings an offer from each, and one copy is enough.
             let is_rival = |it: Source| it.peer != from && cx.now() < it.exclusive_until;
             if self.decided().is_some() || self.pacing.source.is_some_and(is_rival) {
@@ -292,18 +225,24 @@ impl<V: Value> Paxos<V> {
         }
 
         // The receipt must not overtake an `Accepted` that waits for the disk.
-        cx.send(from, Message::Answer { number: probe.number(), has_accepted: true });
+        cx.send(from, Message::Receipt { kind, serial });
     }
 
-    fn on_receipt(&mut self, from: NodeId, probe: Probe, cx: &mut Context<'_, Self>) {
+    pub(super) fn on_receipt(
+        &mut self,
+        from: NodeId,
+        kind: ProbeKind,
+        serial: u16,
+        cx: &mut Context<'_, Self>,
+    ) {
         let link = self.pacing.links.get_mut(&from);
-        let Some(link) = link.filter(|link| link.serial == probe.serial) else {
+        let Some(link) = link.filter(|link| link.serial == serial) else {
             return;
         };
 
         // Only an offer is sure to have followed the announcement.
         if let Some(value) = self.learner.decided() {
-            if probe.kind == Kind::Offer {
+            if kind == ProbeKind::Offer {
                 link.on_copy(cx.now());
                 cx.send_early(from, Message::Decided { value: value.clone() });
             }
@@ -321,7 +260,7 @@ impl<V: Value> Paxos<V> {
         {
             self.pacing.send(from, Message::Accept(proposal.clone()), cx);
         }
-        if probe.kind == Kind::Trailer {
+        if kind == ProbeKind::Trailer {
             self.hold_after_transfer(since, bytes, cx);
         }
     }
@@ -357,7 +296,7 @@ impl<V: Value> Paxos<V> {
 
         for (&peer, link) in &self.pacing.links {
             if link.busy_since.is_some() {
-                cx.send(peer, link.probe(Kind::Repeat));
+                cx.send(peer, link.probe(ProbeKind::Repeat));
             }
         }
         let waited_ns = cx.now().as_nanos().saturating_sub(newest.as_nanos());

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::common::{ballot, majority};
-use paxos_core::{Ballot, Config, Message, Paxos, Phase, Proposal, Record, Request};
+use paxos_core::{Ballot, Config, Message, Paxos, Phase, ProbeKind, Proposal, Record, Request};
 use transport::environment::{Choose, Seeded};
 use transport::{
     Context, Effect, Effects, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time,
@@ -50,7 +50,16 @@ fn message(random: &mut Seeded, paxos: &Paxos<u64>, from: u32, query_number: u64
         9..=12 => Message::Accepted { ballot },
         13..=14 => Message::Refused { ballot, promised: any_ballot(random) },
         15 if random.choose(8) == 0 => Message::Decided { value: random.choose(3) },
-        15 => Message::Ask,
+        15 => {
+            let kinds = [ProbeKind::Trailer, ProbeKind::Repeat, ProbeKind::Offer];
+            let kind = kinds[random.choose(3) as usize];
+            let serial = random.choose(2) as u16;
+            match random.choose(3) {
+                0 => Message::Probe { kind, serial },
+                1 => Message::Receipt { kind, serial },
+                _ => Message::Ask,
+            }
+        }
         16..=17 if random.choose(8) == 0 => Message::Rejoin { number: query_number },
         16..=17 => Message::State {
             number: query_number.wrapping_add(random.choose(8) / 7),

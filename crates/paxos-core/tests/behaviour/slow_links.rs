@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use paxos_core::{Config, Message, Paxos, Phase, Request, Value};
+use paxos_core::{Config, Message, Paxos, Phase, ProbeKind, Request, Value};
 use testkit::network::{Network, Shape, Sharing};
 use transport::cluster::Cluster;
-use transport::{NodeId, RequestId};
+use transport::{Describe, NodeId, RequestId};
 
 use crate::common::majority;
 
@@ -159,7 +159,7 @@ fn lost_proposal_costs_one_interval() {
         let mut net = start(FAST);
         net.drop_if(move |envelope| match envelope.message {
             Message::Accept(_) => true,
-            Message::Question { .. } => loses_probe,
+            Message::Probe { .. } => loses_probe,
             _ => false,
         });
         propose(&mut net, PROPOSER);
@@ -232,38 +232,51 @@ fn quick_transfer_ends_hold() {
     assert_decides_within(&mut net, 120);
 }
 
-/// A rejoining node of release 0.1.3 has an arbitrary nonce, and responds to no probe.
 #[test]
-fn earlier_release_soon_gets_another_response() {
+fn only_first_rejoin_gets_a_copy_without_a_receipt() {
     for mut net in [lagging(FAST), abandoned(FAST)] {
         replace_disk(&mut net, LAST);
-        let mut request = net.wire.pop_back().unwrap();
-        request.message = Message::Rejoin { number: 7 };
+        let request = net.wire.pop_back().unwrap();
 
-        let copies = [(); 6].map(|()| {
+        let copies = [(); 3].map(|()| {
             net.wire.clear();
             net.wire.push_back(request.clone());
             net.deliver(0).unwrap();
             net.wire.iter().filter(|it| size(&it.message) == VALUE_BYTES).count()
         });
-        assert_eq!(copies, [1, 1, 1, 0, 1, 0]);
+        assert_eq!(copies, [1, 0, 0]);
     }
 }
 
-/// The nonce of such a node can have the tag of later releases by chance.
 #[test]
-fn rejoin_needs_no_receipt() {
-    for (lost_copies, millis) in [(0, 5), (2, 70_000)] {
-        let mut net = lagging(FAST);
-        let mut losses = 0..lost_copies;
+fn rejoin_survives_lost_copies_and_receipts() {
+    // The first node rejoins from the decision, and the second from the states of its peers.
+    for (mut net, node, phase) in
+        [(lagging(FAST), LAST, Phase::Decided), (abandoned(FAST), PROPOSER, Phase::Quiet)]
+    {
+        let mut lost_copies = 0..2;
+        let mut lost_receipts = 0..2;
         net.drop_if(move |envelope| match envelope.message {
-            Message::Answer { .. } => true,
-            Message::Decided { .. } => losses.next().is_some(),
+            Message::Receipt { .. } if envelope.source == node => lost_receipts.next().is_some(),
+            Message::Decided { .. } | Message::State { .. } => lost_copies.next().is_some(),
             _ => false,
         });
-        replace_disk(&mut net, LAST);
-        assert_decides_within(&mut net, millis);
+        replace_disk(&mut net, node);
+
+        let has_rejoined = |net: &mut Net| net.running(node).unwrap().phase() == phase;
+        let waited = net.time_until(Duration::from_millis(500), has_rejoined).unwrap();
+        assert!(waited >= Duration::from_millis(50), "no copy was lost");
     }
+}
+
+#[test]
+fn probes_and_receipts_are_described() {
+    let (kind, serial) = (ProbeKind::Trailer, 3);
+    let messages = [Message::Probe { kind, serial }, Message::Receipt { kind, serial }];
+    assert_eq!(
+        messages.map(|message| Paxos::<Large>::message(&message)),
+        ["Probe kind=Trailer serial=3", "Receipt kind=Trailer serial=3"]
+    );
 }
 
 #[test]

@@ -15,6 +15,36 @@ fn first_release_format_is_unchanged() {
 }
 
 #[test]
+fn probes_keep_their_encoding() {
+    assert_unchanged::<Message<u64>>("message", include_str!("../data/stored-probes.txt"));
+}
+
+#[test]
+fn message_variants_keep_their_indexes() {
+    assert_variants::<Message<u64>>(
+        "Prepare Promise Accept Accepted Refused Decided Ask Question Answer Rejoin State Probe \
+         Receipt",
+    );
+}
+
+/// A global snapshot stores the messages in flight, and delivers them after a restore. Release 0.1.7
+/// expressed a probe and its receipt as a query.
+#[test]
+fn stored_probe_of_0_1_7_is_an_ordinary_query() {
+    let nodes @ [one, two, _] = [0, 1, 2].map(NodeId);
+    let config = |id| Config::new(id, QuorumSystem::majority(nodes).unwrap()).unwrap();
+    let mut cluster = Cluster::<Paxos<u64>>::new(nodes, config).start().unwrap();
+    let before = cluster.running(one).unwrap().clone();
+
+    let number = u64::from_be_bytes(*b"probe\0\0\x01");
+    let responses = cluster.inject(one, two, Message::Question { number }).unwrap();
+    assert_eq!(responses, [Message::Answer { number, has_accepted: false }]);
+    let receipt = Message::Answer { number, has_accepted: true };
+    assert_eq!(cluster.inject(one, two, receipt).unwrap(), []);
+    assert_eq!(*cluster.running(one).unwrap(), before);
+}
+
+#[test]
 fn record_variants_keep_their_indexes() {
     assert_variants::<Record<u64>>("Promised Accepted State Decided");
 }

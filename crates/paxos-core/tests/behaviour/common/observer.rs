@@ -129,7 +129,12 @@ impl Monitor<Node> for Observer {
             Message::Rejoin { .. } => {
                 assert_eq!((durable.promised, durable.decided), (None, None));
             }
-            Message::Ask | Message::Question { .. } | Message::Answer { .. } => {}
+            Message::Ask
+            | Message::Question { .. }
+            | Message::Answer { .. }
+            | Message::Probe { .. }
+            | Message::Receipt { .. } => {}
+            _ => panic!("no rule for {envelope:?}"),
         }
     }
 
