@@ -11,6 +11,7 @@ use crate::{GlobalSnapshot, SnapshotId};
 /// A message of the inner process or of the snapshot protocol. Both share one FIFO channel.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum SnapshotMessage<M, S> {
     /// A message of the inner process.
     Process(M),

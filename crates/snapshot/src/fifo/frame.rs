@@ -18,6 +18,7 @@ pub struct Frame<M> {
 /// The content of a frame.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum FrameBody<M> {
     /// A handshake, which carries only the two incarnations.
     Hello,

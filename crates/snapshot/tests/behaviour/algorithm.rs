@@ -235,6 +235,7 @@ impl<M: Clone + 'static> Traffic<M> {
                 | SnapshotMessage::Join { .. }
                 | SnapshotMessage::Outcome { .. }
                 | SnapshotMessage::Outdated { .. } => {}
+                _ => panic!("an unknown kind of message"),
             }
             arrivals
         });
