@@ -7,7 +7,6 @@ use core::fmt::Debug;
 use raft_core::Raft;
 use transport::{Describe, FinalEvent, RequestId, Summary};
 
-use crate::clock_probe::ClockProbe;
 use crate::message::{Answer, Attempt, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
@@ -18,11 +17,7 @@ where
 {
     fn message(message: &W) -> String {
         match message.clone().receive() {
-            Message::Raft(message) => match ClockProbe::decode(&message) {
-                Some(ClockProbe::Query { .. }) => "ClockQuery".into(),
-                Some(ClockProbe::Reply { wall, .. }) => format!("ClockReply {wall}"),
-                None => Raft::message(&message),
-            },
+            Message::Raft(message) => Raft::message(&message),
             Message::Forward(forward) => match forward.noted() {
                 Some(note) => format!("Note {note:?}"),
                 None => format!("Forward {} {:?}", attempt_id(forward.attempt), forward.ask),
@@ -36,9 +31,7 @@ where
 
     fn message_pattern(message: &W) -> Option<String> {
         match message.clone().receive() {
-            Message::Raft(message) if ClockProbe::decode(&message).is_none() => {
-                Raft::message_pattern(&message)
-            }
+            Message::Raft(message) => Raft::message_pattern(&message),
             _ => None,
         }
     }

@@ -73,7 +73,7 @@ impl<D> Comparisons<D> {
             Raft::PreVoteReply { granted, .. } | Raft::VoteReply { granted, .. } => *granted,
             Raft::TimeoutNow { .. } => true,
             // Without responses, the leader loses its quorum and steps down.
-            Raft::AppendReply { .. } | Raft::SnapshotReply { .. } => {
+            Raft::AppendReply { .. } | Raft::SnapshotReply { .. } | Raft::Keepalive { .. } => {
                 let is_over = |Handover { term, end }| term == raft.term() && end <= now;
                 leads(raft) && self.handover.is_some_and(is_over)
             }
@@ -91,7 +91,7 @@ impl<D> Comparisons<D> {
         cx: &mut Context<'_, P>,
     ) -> bool {
         let withholds = self.diverged_at.is_some()
-            && matches!(message, Message::Raft(Raft::InstallSnapshot { .. }))
+            && matches!(message, Message::Raft(message) if message.is_snapshot_chunk())
             && self
                 .withholding
                 .as_ref()

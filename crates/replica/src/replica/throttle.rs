@@ -33,19 +33,25 @@ impl<M: Machine, W> Replica<M, W> {
             // Rejecting the append would make the leader resend its whole window in a tight loop.
             // It is enough to reject the next heartbeat.
             Message::Append { previous, entries, .. }
+            | Message::CatchUpReply { previous, entries, .. }
                 if !entries.is_empty() && leaves_gap(previous) && self.is_lagging() =>
             {
                 return None;
             }
-            Message::AppendMembers { previous, .. }
+            Message::AppendMembers { previous, .. } | Message::CatchUpMembers { previous, .. }
                 if leaves_gap(previous) && self.is_lagging() =>
             {
                 return None;
             }
             // Without its entries, the append still serves as a heartbeat.
-            Message::Append { entries, .. } if self.is_lagging() => *entries = Entries::none(),
+            Message::Append { entries, .. } | Message::CatchUpReply { entries, .. }
+                if self.is_lagging() =>
+            {
+                *entries = Entries::none()
+            }
             // An empty probe is let through, because its response reports where to resume.
             Message::InstallSnapshot { commands, is_last, .. }
+            | Message::CatchUpChunk { commands, is_last, .. }
                 if (*is_last || !commands.is_empty()) && self.is_loading_snapshot() =>
             {
                 return None;

@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use raft_core::parts::AppendResult;
-use raft_core::{Command, Index, Position, Raft};
+use raft_core::{Command, Index, Raft};
 use replica::{Config, Event, EventOf, Machine, Plan, Request, Routed};
 use simulator::{Environment, Settings, SlowSteps, Tape, Workload, WorkloadContext};
 use transport::cluster::Cluster;
@@ -319,8 +318,7 @@ fn log_time_after_reconnect(repeats_keepalive: bool) -> Duration {
     // `Cluster` has no step limit, and so no keepalives. The leader continues outside it.
     let mut leader = cluster.running(leader).unwrap().clone();
     let term = leader.raft().term();
-    let verdict = AppendResult::Conflict { previous: Index(0), hint: Position::default() };
-    let keepalive = raft_core::Message::AppendReply { term, round: 0, verdict };
+    let keepalive = raft_core::Message::Keepalive { term };
     let read = raft_core::Message::ReadIndex { term, number: 1 };
     let second = if repeats_keepalive { keepalive.clone() } else { read };
     let messages = [keepalive, second].map(replica::Message::Raft);

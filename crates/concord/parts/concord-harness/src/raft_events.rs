@@ -65,7 +65,8 @@ impl RaftEvents {
 const fn event_of<T>(message: &Message<T>) -> Option<&'static str> {
     match message {
         Message::TimeoutNow { .. } => Some("starts a transfer"),
-        Message::InstallSnapshot { is_last: false, .. } => Some("sends part of a snapshot"),
+        Message::InstallSnapshot { is_last: false, .. }
+        | Message::CatchUpChunk { is_last: false, .. } => Some("sends part of a snapshot"),
         _ => None,
     }
 }

@@ -114,7 +114,7 @@ impl Site {
             && (fault != Some(Fault::SlowLink) || host.finishes(rows))
         {
             let Envelope { source, message, .. } = host.inbox.pop_front().unwrap();
-            if matches!(message, Message::InstallSnapshot { .. }) {
+            if message.is_snapshot_chunk() {
                 host.snapshot_rows += rows;
             }
             self.cluster.step(id, Input::Message { from: source, message }).unwrap();
@@ -140,9 +140,10 @@ impl Site {
 
 fn rows(message: &Message<Row>) -> usize {
     match message {
-        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
-            entries.len()
-        }
+        Message::Append { entries, .. }
+        | Message::InstallSnapshot { commands: entries, .. }
+        | Message::CatchUpReply { entries, .. }
+        | Message::CatchUpChunk { commands: entries, .. } => entries.len(),
         _ => 0,
     }
 }

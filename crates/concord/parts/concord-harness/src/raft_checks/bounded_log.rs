@@ -85,7 +85,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> BoundedLog<P, T> 
     ) {
         let raft = |node| cluster.process(node).map(self.raft);
         let keeper = match *message {
-            Message::InstallSnapshot { .. } => raft(from),
+            Message::InstallSnapshot { .. } | Message::CatchUpChunk { .. } => raft(from),
             Message::AppendReply { verdict: AppendResult::Matched { index }, .. } => raft(to)
                 .filter(|leader| {
                     leader.config().has_external_snapshots()
@@ -107,20 +107,15 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> BoundedLog<P, T> 
         message: &Message<T>,
         cluster: &Cluster<'_, P>,
     ) {
-        if !message.is_catch_up() {
-            return;
-        }
-
         // Requests count too, because the chunk that answers one may be lost.
         let raft = |node| cluster.process(node).map(self.raft);
         let source = match *message {
-            Message::InstallSnapshot { .. } => raft(from),
-            Message::SnapshotReply { .. } => raft(to),
-            Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } => raft(to)
-                .filter(|source| {
-                    let base = source.log().base();
-                    hint < source.log().last() && (hint.index < base.index || hint.term < base.term)
-                }),
+            Message::CatchUpChunk { .. } => raft(from),
+            Message::CatchUpNextChunk { .. } => raft(to),
+            Message::CatchUp { last, .. } => raft(to).filter(|source| {
+                let base = source.log().base();
+                last < source.log().last() && (last.index < base.index || last.term < base.term)
+            }),
             _ => None,
         };
         if let Some(config) = source.map(Raft::config).filter(|it| it.has_external_snapshots()) {

@@ -22,8 +22,7 @@ impl Rounds {
         message: &Message<T>,
     ) -> Result<(), Violation> {
         match *message {
-            // Log catch-up reserves a round, and round zero confirms nothing.
-            _ if message.is_catch_up() => {}
+            // Round zero confirms nothing.
             Message::AppendReply { round: 0, .. } | Message::SnapshotReply { round: 0, .. } => {}
 
             Message::Append { term, round, .. }

@@ -20,9 +20,10 @@ impl Command for Row {
 pub(super) fn message_bytes(message: &Message<Row>) -> usize {
     const HEADER_BYTES: usize = 100;
     match message {
-        Message::Append { entries, .. } | Message::InstallSnapshot { commands: entries, .. } => {
-            HEADER_BYTES + entries.weight_bytes()
-        }
+        Message::Append { entries, .. }
+        | Message::InstallSnapshot { commands: entries, .. }
+        | Message::CatchUpReply { entries, .. }
+        | Message::CatchUpChunk { commands: entries, .. } => HEADER_BYTES + entries.weight_bytes(),
         _ => HEADER_BYTES,
     }
 }

@@ -70,7 +70,7 @@ impl Contacts {
             Message::Append { .. }
             | Message::AppendMembers { .. }
             | Message::InstallSnapshot { .. }
-                if term >= raft.term() && !message.is_catch_up() =>
+                if term >= raft.term() =>
             {
                 // A paused node's term lags, so the guard also admits messages of an earlier term.
                 if self.latest.get(&(to, from)).is_none_or(|latest| latest.term <= term) {
