@@ -6,17 +6,16 @@
 
 use super::Versions;
 
-/// The prefix of the original format, which every release can read.
+/// The prefix of a value that is within `value_bytes_max`, and descends from no reset.
 #[cfg(feature = "codec")]
 pub(super) const BASIC_PREFIX: [u8; 1] = [1];
-/// The prefix of the extended format, which requires cluster version 1. Such a value may be as
-/// large as the siblings of all members combined.
+/// The prefix of a value that descends from a reset, or exceeds `value_bytes_max`.
 pub(super) const EXTENDED_PREFIX: [u8; 2] = [2, 0];
-/// The prefix of a deleted value, which requires cluster version 1.
+/// The prefix of a deleted value.
 pub(super) const DELETED_PREFIX: [u8; 2] = [2, 1];
 
-/// Whether the value's format requires cluster version 1.
-pub(super) fn needs_upgrade(value: &[u8]) -> bool {
+/// Whether the value's format allows it to be as large as the siblings of all members combined.
+pub(super) fn may_be_oversized(value: &[u8]) -> bool {
     value.starts_with(&EXTENDED_PREFIX) || value.starts_with(&DELETED_PREFIX)
 }
 

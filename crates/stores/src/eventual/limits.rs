@@ -18,7 +18,7 @@ impl Config {
         let siblings_max = self.siblings_max.saturating_mul(self.members().len());
         let bytes_max = |value: &[u8]| match self.values {
             // A merged CRDT may contain the additions of every member.
-            ValueKind::Crdts if formats::needs_upgrade(value) => {
+            ValueKind::Crdts if formats::may_be_oversized(value) => {
                 self.value_bytes_max.saturating_mul(self.members().len())
             }
             _ => self.value_bytes_max,

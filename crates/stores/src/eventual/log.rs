@@ -85,25 +85,6 @@ impl EventualStore {
         self.newest = cx.persist(record);
     }
 
-    /// Records that the CRDT store's cluster version 1 is in force.
-    #[cfg(feature = "codec")]
-    pub(super) fn upgrade(&mut self, cx: &mut Context<'_, Self>) {
-        // As in `persist`, the first record lists the members. Every change is logged in its own
-        // step, so a replica with an empty log has no keys, and fits one record.
-        if self.newest == Token::NONE {
-            self.write_single_record(self.first_page(), cx);
-        }
-        self.is_upgraded = true;
-        self.newest = cx.persist(Record::UPGRADE);
-    }
-
-    /// Logs the cluster version again just before a checkpoint, which has no field for it.
-    fn repeat_upgrade(&self, cx: &mut Context<'_, Self>) {
-        if self.is_upgraded {
-            cx.persist(Record::UPGRADE);
-        }
-    }
-
     /// Begins a checkpoint when one is due, or continues it.
     pub(super) fn checkpoint(&mut self, cx: &mut Context<'_, Self>) {
         if self.paged_checkpoint.is_some() {
@@ -156,9 +137,7 @@ impl EventualStore {
         };
         self.config.measure(&record, &mut self.log);
 
-        // The repeated cluster version precedes the checkpoint, and must be kept with it.
         let keep_from = cx.last_token().next();
-        self.repeat_upgrade(cx);
         self.newest = cx.checkpoint(record, keep_from);
     }
 
@@ -172,7 +151,6 @@ impl EventualStore {
         self.paged_checkpoint = match keys.resume_after {
             Some(last) => Some(Pages { first, newest, last }),
             None => {
-                self.repeat_upgrade(cx);
                 cx.checkpoint(self.closing(), first);
                 None
             }

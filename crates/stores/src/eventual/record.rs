@@ -5,7 +5,6 @@ use core::slice;
 
 use transport::{Bytes, NodeId, Stored};
 
-use super::formats::ValueKind;
 use super::table::{Origin, Table};
 use super::{Config, ConfigError, KeyVersions, Purges};
 use crate::pages::{self, LogSize, Role};
@@ -28,8 +27,8 @@ use crate::pages::{self, LogSize, Role};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record {
-    /// New versions of these keys. An empty list records that the CRDT store has upgraded to
-    /// cluster version 1.
+    /// New versions of these keys. An empty list, stored by the CRDT store up to release 0.1.7,
+    /// changes nothing.
     Changed(Vec<KeyVersions>),
     /// New versions of a key, including a dot that this node assigned. The key counts towards this
     /// node's `keys_max`.
@@ -73,13 +72,6 @@ pub enum Record {
 }
 
 impl Record {
-    /// States that the CRDT store's cluster version 1 is in force. No real change is empty.
-    pub(super) const UPGRADE: Self = Self::Changed(Vec::new());
-
-    const fn is_upgrade(&self) -> bool {
-        matches!(self, Self::Changed(items) if items.is_empty())
-    }
-
     const fn role(&self) -> Role {
         match self {
             Self::Checkpoint { .. } => Role::Whole,
@@ -159,7 +151,6 @@ pub(super) struct Recovered {
     pub(super) table: Table,
     pub(super) purges: Purges<u64>,
     pub(super) is_disk_lost: bool,
-    pub(super) is_upgraded: bool,
     /// The size of the records that no checkpoint replaces.
     pub(super) log: LogSize,
 }
@@ -169,9 +160,6 @@ pub(super) fn replay(
     config: &Config,
     mut records: Vec<Stored<Record>>,
 ) -> Result<Recovered, RecoverError> {
-    // The cluster version is logged just before a checkpoint, so search the replaced records too.
-    let is_upgraded = config.values == ValueKind::Crdts
-        && records.iter().any(|stored| stored.record.is_upgrade());
     let replaced_len = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
     let replaced: Vec<_> = records.drain(..replaced_len).collect();
 
@@ -179,7 +167,6 @@ pub(super) fn replay(
         table: Table::new(config.values),
         purges: Purges::default(),
         is_disk_lost: false,
-        is_upgraded,
         log: LogSize::default(),
     };
     for stored in records {

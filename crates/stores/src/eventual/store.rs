@@ -8,7 +8,7 @@
 //! | `announcement.rs` | announcements of large pages | `partner` |
 //! | `probe.rs` | probes | `in_flight` |
 //! | `purge.rs` | tombstone garbage collection | `table`, `purges`, `latest_purge`, `dropped_tombstones` |
-//! | `log.rs` | records and checkpoints | `newest`, `paged_checkpoint`, `is_upgraded` |
+//! | `log.rs` | records and checkpoints | `newest`, `paged_checkpoint` |
 //! | `fit.rs` | the environment's size limit | `config` |
 //!
 //! In these modules, a `Token` is the position of a record in the write-ahead log. It is unrelated
@@ -76,8 +76,6 @@ pub struct EventualStore {
     pub(super) dropped_tombstones: Option<DroppedTombstones>,
     /// Whether this node has detected that it lost its storage. It is logged, and never cleared.
     pub(super) is_disk_lost: bool,
-    /// Whether the log records that the CRDT store's cluster version 1 is in force.
-    pub(super) is_upgraded: bool,
     /// The size of the log since the latest checkpoint began.
     pub(super) log: LogSize,
     /// The checkpoint of several records that is being written, if any.
@@ -520,7 +518,6 @@ impl Recover for EventualStore {
             latest_purge: Purge::default(),
             dropped_tombstones: None,
             is_disk_lost: recovered.is_disk_lost,
-            is_upgraded: recovered.is_upgraded,
             log: recovered.log,
             paged_checkpoint: None,
             newest,

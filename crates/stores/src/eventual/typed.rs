@@ -66,7 +66,6 @@
 //! this, merging two tokens drops a context if the other token may have evicted a newer context for
 //! the same key. A token lists its last 32 evictions, in about 500 bytes. If it has evicted more
 //! than that since the two tokens diverged, any context that only one token holds may be dropped.
-//! All keys in a token from cluster version 0 count as evicted.
 //!
 //! # Sessions
 //!
@@ -176,24 +175,19 @@
 //! undetected if, before its first exchange, the node writes each of its former keys more often
 //! than it did before the loss, or equally often if its last write had already been replaced.
 //!
-//! # Upgrades
+//! # Data from earlier releases
 //!
-//! *Cluster version 1* has read contexts, resets, oversized values and the dropping of
-//! dependencies. It takes effect automatically once every member has announced that it supports the
-//! version, which in a new cluster takes one round trip, and stays in force across restarts and
-//! outages. Until then the store writes and sends only what nodes of version 0 can read: updates
-//! have no context, every type is deleted as if it had no reset, and tokens only grow.
-//! [`Managed::cluster_versions`](transport::environment::Managed::cluster_versions) reports the
-//! version in force.
+//! The store runs at *cluster version 1* from its first step, even if other members are down.
+//! Version 0 had no read contexts, resets or oversized values, and never dropped a dependency.
+//! Logs and session tokens stored by any release remain valid, with these limits:
 //!
-//! In a tuple or `BTreeMap`, a context or a reset may also cancel an update that a node of version
-//! 0 accepted before the upgrade, and that had not been replicated yet.
-//!
-//! Earlier releases with cluster version 1 keep no list of evictions. After a
-//! merge with a token from one, read a key again before you remove from it. A delete that an
-//! earlier release accepts drops the `OrMap`s in a `BTreeMap`, so a concurrent update can restore
-//! what was removed from those maps. It can do the same at a node of such a release if the delete
-//! had no room for their entries.
+//! - A token of version 0 has no read contexts. All its keys count as evicted.
+//! - In a tuple or `BTreeMap`, a context or a reset may also cancel an update that was stored at
+//!   version 0, and had not been replicated yet.
+//! - The first releases with version 1 kept no list of evictions. After a merge with a token from
+//!   one, read a key again before you remove from it.
+//! - A delete stored by those releases has dropped the `OrMap`s in a `BTreeMap`, so a concurrent
+//!   update can restore what was removed from those maps.
 
 mod config;
 pub use config::Config;
@@ -219,8 +213,6 @@ mod stability;
 
 mod store;
 pub use store::CrdtStore;
-
-mod upgrade;
 
 mod value;
 

@@ -240,7 +240,7 @@ impl Replica {
             let follows_rejoin = begins_rejoin;
             begins_rejoin = stored.record == Record::Standing(Standing::Rejoining);
             match stored.record {
-                // Releases up to 0.1.2 draw this number without regard to the previous one.
+                // A number stored by release 0.1.2 or earlier may be below the previous one.
                 Record::Incarnation { number } if follows_rejoin => {
                     replica.incarnation = number;
                 }

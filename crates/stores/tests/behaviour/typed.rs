@@ -1,5 +1,6 @@
 //! The store of CRDTs, and its sessions.
 
+mod cluster_version;
 mod contexts;
 mod deletes;
 mod harness;
@@ -11,5 +12,4 @@ mod resets;
 mod sessions;
 mod stability;
 mod updates;
-mod upgrade;
 mod wiped;

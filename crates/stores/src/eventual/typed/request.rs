@@ -118,8 +118,8 @@ pub enum Refusal {
     /// The underlying store rejected it.
     #[error(transparent)]
     Store(#[from] eventual::Refusal),
-    /// The node did not receive the session's versions of the key in time, too many requests
-    /// were waiting, or the node has not yet learned of the token's cluster version.
+    /// The node did not receive the session's versions of the key in time, or too many requests
+    /// were waiting.
     #[error(
         "this node lacks a write of {origin} that the session depends on: retry, or ask that node"
     )]

@@ -65,7 +65,8 @@ pub struct Session {
     /// The dependencies: for each key, the writes in the causal past that are not known to be
     /// stable. No vector is empty, because the encoding gives that another meaning.
     versions: BTreeMap<Bytes, VersionVector<NodeId>>,
-    /// Empty in a token of cluster version 0, and in the dependencies that a value stores.
+    /// Empty in the dependencies of a value, and in a token stored by a client of cluster
+    /// version 0.
     pub(super) contexts: Contexts,
 }
 
@@ -107,8 +108,9 @@ impl Session {
         Merge::merge(&mut self.versions, &other.versions) || is_later
     }
 
-    /// Logs each key of a token from cluster version 0 as evicted. Such a token has no contexts,
-    /// but it has never dropped a dependency, so it still names every key that it has read.
+    /// Logs each key as evicted if the token was stored by a client of cluster version 0. Such a
+    /// token has no contexts, but it has never dropped a dependency, so it still names every key
+    /// that it has read.
     pub(super) fn begin_contexts(&mut self) {
         if self.contexts.is_empty() {
             let reads = self.versions.iter().map(|(key, versions)| Eviction::of(key, versions));
@@ -179,7 +181,7 @@ fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
 impl Merge for Session {
     fn merge(&mut self, other: &Self) -> bool {
         let has_read_more = match (self.contexts.is_empty(), other.contexts.is_empty()) {
-            // The result must remain readable at cluster version 0.
+            // The merged keys still show the reads of both, so nothing needs to be logged yet.
             (true, true) => false,
             (false, false) => self.contexts.merge(&other.contexts),
             // Only one token has contexts. The other may have read the same keys later, so its
@@ -231,8 +233,8 @@ impl<'de> Deserialize<'de> for Session {
         let (stamp, entries) = <(_, Vec<(Bytes, VersionVector<_>)>)>::deserialize(deserializer)?;
         let mut session = Self { stamp, ..Self::new() };
 
-        // Tags can repeat: when a client on an earlier release merges two tokens, it keeps the
-        // entries of both.
+        // Tags can repeat in a token stored by an earlier release, whose merge kept the entries of
+        // both tokens.
         let mut contexts = Vec::<Entry>::new();
         let mut evictions = Evictions::new();
         for (key, vector) in entries {

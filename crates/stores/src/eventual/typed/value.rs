@@ -8,7 +8,6 @@
 //!
 //! The body consists of the *authors* (each node's latest write and actor), the dependencies and
 //! the CRDT state. Everything after the prefix is encoded with bincode's standard configuration.
-//! The last two formats need cluster version 1.
 //!
 //! # Actors
 //!

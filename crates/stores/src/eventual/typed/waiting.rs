@@ -41,8 +41,8 @@ impl<U> Waiter<U> {
         }
         self.original_token.get_or_insert_with(|| session.clone());
 
-        // A token of cluster version 0 shows its reads only by its keys, so log them before the
-        // caller drops any.
+        // A token stored by a client of cluster version 0 shows its reads only by its keys, so log
+        // them before the caller drops any.
         if T::OBSERVES {
             session.begin_contexts();
         }

@@ -16,13 +16,6 @@ pub(super) fn in_set(name: u8, update: SetUpdate<u8>) -> <Mixed as stores::crdt:
     (Some((name, update)), None)
 }
 
-/// A cluster in which cluster version 1 is in force.
-pub(super) fn upgraded<T: Storable>() -> TestCluster<T> {
-    let mut cluster = TestCluster::new();
-    cluster.0.settle().unwrap();
-    cluster
-}
-
 /// A new session that has read the key `x`, after a round trip through JSON.
 pub(super) fn reader<T: Storable>(cluster: &mut TestCluster<T>, node: u32) -> Session {
     let mut session = Session::new();
@@ -36,7 +29,7 @@ pub(super) fn reader<T: Storable>(cluster: &mut TestCluster<T>, node: u32) -> Se
 #[test]
 fn concurrent_session_writes_are_both_kept() {
     for (has_draft, bobs_node) in [(true, 0), (true, 1), (false, 0), (false, 1)] {
-        let mut cluster = upgraded::<MvRegister<u8>>();
+        let mut cluster = TestCluster::<MvRegister<u8>>::new();
         if has_draft {
             cluster.update(0, "x", 1);
         }
@@ -62,7 +55,7 @@ fn removals_keep_inserts_made_after_read() {
         (Request::update(ID, "x", SetUpdate::Clear), "{1, 3}"),
         (Request::delete(ID, "x"), "{1, 3}"),
     ] {
-        let mut cluster = upgraded::<OrSet<u8>>();
+        let mut cluster = TestCluster::<OrSet<u8>>::new();
         [1, 2].into_iter().for_each(|it| cluster.update(0, "x", SetUpdate::Insert(it)));
         let mut checkout = reader(&mut cluster, 0);
         [1, 3].into_iter().for_each(|it| cluster.update(0, "x", SetUpdate::Insert(it)));
@@ -75,7 +68,7 @@ fn removals_keep_inserts_made_after_read() {
 #[test]
 fn counter_removal_subtracts_amount_read() {
     for request in [Request::update(ID, "x", MapUpdate::Remove(7)), Request::delete(ID, "x")] {
-        let mut cluster = upgraded::<OrMap<u8, Counter>>();
+        let mut cluster = TestCluster::<OrMap<u8, Counter>>::new();
         cluster.update(0, "x", MapUpdate::Update(7, 10));
         let mut session = reader(&mut cluster, 1);
         cluster.update(0, "x", MapUpdate::Update(7, 1));
@@ -88,7 +81,7 @@ fn counter_removal_subtracts_amount_read() {
 
 #[test]
 fn context_is_exact_in_composite_values() {
-    let mut cluster = upgraded::<Mixed>();
+    let mut cluster = TestCluster::<Mixed>::new();
     // If each set numbered its dots independently, the next dot of set 2 would be below those of
     // set 1.
     (0..5).for_each(|element| cluster.update(0, "x", in_set(1, SetUpdate::Insert(element))));
@@ -103,7 +96,7 @@ fn context_is_exact_in_composite_values() {
 
 #[test]
 fn context_outlives_its_dependency() {
-    let mut cluster = upgraded::<OrSet<u8>>();
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
     cluster.update(0, "x", SetUpdate::Insert(1));
     let mut session = reader(&mut cluster, 0);
     cluster.run_secs(1);
@@ -117,7 +110,7 @@ fn context_outlives_its_dependency() {
 
 #[test]
 fn pre_purge_context_keeps_new_updates() {
-    let mut cluster = upgraded::<OrSet<u8>>();
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
     (0..5).for_each(|element| cluster.update(0, "x", SetUpdate::Insert(element)));
     let mut session = reader(&mut cluster, 0);
     cluster.delete(0, "x");
@@ -131,7 +124,7 @@ fn pre_purge_context_keeps_new_updates() {
 
 #[test]
 fn reader_does_not_inherit_writer_contexts() {
-    let mut cluster = upgraded::<OrSet<u8>>();
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
     let mut writer = reader(&mut cluster, 0);
     cluster.run(0, Request::update(ID, "y", SetUpdate::Insert(1)), &mut writer);
     let mut other = Session::new();
@@ -141,7 +134,7 @@ fn reader_does_not_inherit_writer_contexts() {
 
 #[test]
 fn unread_value_keeps_its_dependencies() {
-    let mut cluster = upgraded::<MvRegister<u8>>();
+    let mut cluster = TestCluster::<MvRegister<u8>>::new();
     let mut bob = reader(&mut cluster, 0);
     let mut alice = Session::new();
     cluster.run(1, Request::update(ID, "photo", 1), &mut alice);
@@ -175,7 +168,7 @@ fn token_keeps_most_recent_contexts() {
 
 #[test]
 fn merged_token_covers_reads_of_both() {
-    let mut cluster = upgraded::<OrSet<u8>>();
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
     let [mut a, mut b] = [Session::new(), Session::new()];
     cluster.run(0, Request::update(ID, "x", SetUpdate::Insert(1)), &mut a);
     cluster.run(1, Request::update(ID, "x", SetUpdate::Insert(2)), &mut b);

@@ -89,7 +89,9 @@ fn after_lost_purge_end() -> (TestCluster<Counter>, Session) {
         cluster.0.deliver(0).unwrap();
         cluster.0.wire.retain(|it| {
             let is_end = matches!(it.message, Message::Store(eventual::Message::PurgeEnd { .. }));
-            !is_end || it.target != NodeId(1)
+            // A session would not wait for a write that is confirmed as stable.
+            let is_query = matches!(it.message, Message::Confirm { .. });
+            !is_query && (!is_end || it.target != NodeId(1))
         });
     }
     assert_eq!(keys(&cluster), [0, 1, 0]);

@@ -8,7 +8,6 @@ use stores::eventual::typed::{Config, Event, Message, Refusal, Request, Session}
 use transport::environment::{Choose, Seeded};
 use transport::{Input, NodeId};
 
-use super::contexts::upgraded;
 use super::harness::{ID, TestCluster};
 
 type Set = OrSet<u32>;
@@ -41,7 +40,7 @@ fn through_json(session: &Session) -> Session {
 fn merge_drops_context_superseded_by_eviction() {
     // The eviction is still listed, or only in the digest.
     for other_keys in [64, 120] {
-        let mut cluster = upgraded::<Set>();
+        let mut cluster = TestCluster::<Set>::new();
         let mut first = Session::new();
         cluster.run(0, insert(0, 1), &mut first);
         let second = first.clone();
@@ -61,7 +60,7 @@ fn merge_drops_context_superseded_by_eviction() {
 #[test]
 fn long_session_keeps_concurrent_contexts() {
     for (width, keys) in [(8, 1_000), (8, 64), (8, 72), (100, 100)] {
-        let mut cluster = upgraded::<Set>();
+        let mut cluster = TestCluster::<Set>::new();
         let mut session = Session::new();
         for round in 0..200 / width {
             let mut used = (round * width..(round + 1) * width).map(|key| key % keys);
@@ -74,7 +73,7 @@ fn long_session_keeps_concurrent_contexts() {
 
 #[test]
 fn overlapping_requests_keep_their_read_contexts() {
-    let mut cluster = upgraded::<Set>();
+    let mut cluster = TestCluster::<Set>::new();
     let mut kept = BTreeMap::new();
     let mut in_flight = VecDeque::new();
     for key in 0..300 {
@@ -152,7 +151,6 @@ fn oversized_token_shrinks_before_write() {
 #[test]
 fn rejected_request_returns_original_token() {
     let mut cluster = TestCluster::<Set>::with(|it| Config::from(it).session_keys_max(2));
-    cluster.0.settle().unwrap();
     let mut merged = fan_out(&mut cluster, &Session::new(), 0..6);
     cluster.0.crash(NodeId(2), 0).unwrap();
     merged.merge(&fan_out(&mut cluster, &Session::new(), 0..3));
@@ -175,13 +173,12 @@ fn remove_covers_reads_of_version_0_token() {
     // The token is merged as it was issued, or after a request at cluster version 1.
     for is_used_again in [false, true] {
         let mut cluster = TestCluster::<Set>::new();
-        let mut early = Session::new();
-        cluster.run(0, insert(0, 1), &mut early);
-        assert!(!early.has_context(b"0"), "cluster version 1 is not in force yet");
+        cluster.send(0, insert(0, 1)).unwrap().unwrap();
+        // The token of that insert at version 0: its timestamp and its dot, without a context.
+        let mut early: Session = serde_json::from_str(r#"[1,[["0",{"0":1}]]]"#).unwrap();
 
-        // Node 1 upgrades, but misses the insert.
-        cluster.0.wire.retain(|it| !matches!(it.message, Message::Store(_)));
-        cluster.0.settle().unwrap();
+        // Node 1 misses the insert.
+        cluster.0.wire.clear();
         let mut merged = Session::new();
         assert_eq!(cluster.run(1, insert(0, 2), &mut merged).unwrap().to_string(), "{2}");
         assert!(merged.has_context(b"0"));

@@ -24,7 +24,6 @@ fn is_too_long<V: Debug>(outcome: Option<Result<V, Refusal>>) -> bool {
 /// Fills `x` up to the limit on each of the first `nodes` nodes, and then replicates the values.
 fn overfilled<T: Storable>(nodes: u32, add: impl Fn(u32) -> T::Update) -> TestCluster<T> {
     let mut cluster = TestCluster::with(|it| it.value_bytes_max(200).unwrap().into());
-    cluster.0.settle().unwrap();
     for node in 0..nodes {
         let mut numbers = node * 1_000..;
         while !is_too_long(

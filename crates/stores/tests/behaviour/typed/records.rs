@@ -57,7 +57,6 @@ fn concurrent_delete_undoes_no_remove() {
     let config = |node| Config::new(node, nodes).unwrap();
     let mut cluster = Cluster::<CrdtStore<OrMap<(), Team>>>::new(nodes, config).start().unwrap();
     let update = |update| Request::update(RequestId(1), "red", MapUpdate::Update((), update));
-    cluster.settle().unwrap();
     cluster.request(a, update(TeamUpdate::Members(SetUpdate::Insert(1)))).unwrap();
     cluster.request(a, update(TeamUpdate::Points(3))).unwrap();
     cluster.settle().unwrap();

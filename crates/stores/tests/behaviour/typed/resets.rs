@@ -9,7 +9,7 @@ use stores::eventual;
 use stores::eventual::typed::{Event, Request};
 use transport::NodeId;
 
-use super::contexts::{Mixed, in_set, reader, upgraded};
+use super::contexts::{Mixed, in_set, reader};
 use super::harness::{ID, Storable, TestCluster};
 
 /// Applies `before` everywhere. During a long partition node 0 then applies `removal` and deletes
@@ -19,7 +19,7 @@ fn after_concurrent_delete<T: Storable + PartialEq>(
     removal: Option<T::Update>,
     concurrent: T::Update,
 ) -> T {
-    let mut cluster = upgraded::<T>();
+    let mut cluster = TestCluster::<T>::new();
     before.into_iter().for_each(|update| cluster.update(1, "x", update));
     cluster.0.settle().unwrap();
 
@@ -53,7 +53,7 @@ fn delete_keeps_only_concurrent_updates() {
 
 #[test]
 fn update_after_delete_preserves_reset() {
-    let mut cluster = upgraded::<Mixed>();
+    let mut cluster = TestCluster::<Mixed>::new();
     cluster.update(0, "x", (Some((1, SetUpdate::Insert(1))), Some(10)));
     cluster.0.settle().unwrap();
     cluster.0.partition(&[NodeId(1)]);
@@ -71,7 +71,7 @@ fn update_after_delete_preserves_reset() {
 
 #[test]
 fn deletes_do_not_grow_value() {
-    let mut cluster = upgraded::<Mixed>();
+    let mut cluster = TestCluster::<Mixed>::new();
     let mut bytes_after = |names: std::ops::Range<u8>| {
         for name in names {
             cluster.update(0, "x", (Some((name, SetUpdate::Insert(1))), Some(1)));
@@ -84,7 +84,7 @@ fn deletes_do_not_grow_value() {
 
 #[test]
 fn delete_is_reported_once_persisted_and_purged() {
-    let mut cluster = upgraded::<MvRegister<u8>>();
+    let mut cluster = TestCluster::<MvRegister<u8>>::new();
     cluster.update(0, "x", 1);
     cluster.0.settle().unwrap();
     cluster.0.take_events(NodeId(2));
@@ -104,7 +104,7 @@ fn delete_is_reported_once_persisted_and_purged() {
 
 #[test]
 fn delete_keeps_key_with_unread_updates() {
-    let mut cluster = upgraded::<OrSet<u8>>();
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
     cluster.update(0, "x", SetUpdate::Insert(1));
     let mut session = reader(&mut cluster, 0);
     cluster.update(0, "x", SetUpdate::Insert(2));
@@ -144,7 +144,7 @@ fn nested_map_delete_keeps_earlier_removals() {
     let add = |item, amount| change(MapUpdate::Update(item, amount));
 
     for (deleter, is_rewritten) in [(0, false), (0, true), (1, false), (1, true)] {
-        let mut cluster = upgraded::<Carts>();
+        let mut cluster = TestCluster::<Carts>::new();
         cluster.update(0, "x", add('a', 100));
         let mut session = reader(&mut cluster, 1);
         cluster.update(0, "x", add('a', 1));

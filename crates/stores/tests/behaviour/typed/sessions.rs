@@ -144,16 +144,23 @@ fn waiting_requests_are_bounded_and_reserve_ids() {
 #[test]
 fn oversized_token_is_rejected() {
     let mut cluster = TestCluster::<Register>::with(|it| Config::from(it).session_keys_max(2));
+    // No write becomes stable, so no token can shrink.
+    cluster.0.crash(NodeId(2), 0).unwrap();
     let (mut full, mut other) = (Session::new(), Session::new());
     for key in ["a", "b", "b"] {
         cluster.run(0, Request::update(ID, key, 1), &mut full);
     }
 
     let too_large = Some(Err(Refusal::SessionTooLarge { keys: 3, keys_max: 2 }));
-    assert_eq!(cluster.send(0, Request::update(ID, "c", 1).in_session(full.clone())), too_large);
+    assert_eq!(cluster.send(0, Request::update(ID, "c", 1).in_session(full.clone())), None);
+    cluster.run_secs(2);
+    assert_eq!(cluster.outcome(0), too_large);
     assert_eq!(cluster.run(0, Request::get(ID, "c"), &mut full), None, "nothing was written");
+
     cluster.run(0, Request::update(ID, "c", 1), &mut other);
-    assert_eq!(cluster.send(0, get("b", &other)), too_large, "b depends on a");
+    assert_eq!(cluster.send(0, get("b", &other)), None);
+    cluster.run_secs(2);
+    assert_eq!(cluster.outcome(0), too_large, "b depends on a");
 }
 
 #[test]

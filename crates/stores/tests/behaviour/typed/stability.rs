@@ -9,7 +9,6 @@ use stores::eventual::typed::{Config, CrdtStore, Event, Message, Refusal, Reques
 use transport::NodeId;
 use transport::cluster::Cluster;
 
-use super::contexts::upgraded;
 use super::harness::{ID, TestCluster};
 
 type Register = LwwRegister<u8>;
@@ -27,7 +26,7 @@ fn write(key: usize, session: &Session) -> Request<u8> {
 
 #[test]
 fn causal_chain_keeps_tokens_and_values_small() {
-    let mut cluster = upgraded::<Register>();
+    let mut cluster = TestCluster::<Register>::new();
     for post in 1..=600 {
         let node = post as u32 % 3;
         let read = Request::get(ID, (post - 1).to_string()).in_session(Session::new());
@@ -56,7 +55,7 @@ fn single_node_needs_no_confirmation() {
 
 #[test]
 fn dependency_remains_until_durable_everywhere() {
-    let mut cluster = upgraded::<Register>();
+    let mut cluster = TestCluster::<Register>::new();
     cluster.0.sync_at_once(false);
     cluster.send(0, write(0, &Session::new()));
     cluster.0.sync(NodeId(0)).unwrap();
@@ -73,7 +72,7 @@ fn dependency_remains_until_durable_everywhere() {
 
 #[test]
 fn dependency_missing_locally_is_kept() {
-    let mut cluster = upgraded::<Register>();
+    let mut cluster = TestCluster::<Register>::new();
     let mut session = Session::new();
     cluster.run(0, Request::update(ID, "x", 1), &mut session);
     cluster.deliver_only(0, 1);
@@ -92,7 +91,6 @@ fn dependency_missing_locally_is_kept() {
 #[test]
 fn session_at_limit_resumes_when_member_returns() {
     let mut cluster = TestCluster::<Register>::with(|it| Config::from(it).session_keys_max(20));
-    cluster.0.settle().unwrap();
     cluster.0.crash(NodeId(2), 0).unwrap();
     let mut session = Session::new();
     for key in 0..20 {
@@ -114,7 +112,6 @@ fn session_at_limit_resumes_when_member_returns() {
 #[test]
 fn restarted_node_reconfirms_large_token() {
     let mut cluster = TestCluster::<Register>::with(|it| Config::from(it).session_keys_max(4));
-    cluster.0.settle().unwrap();
     let mut merged = Session::new();
     for key in 0..10 {
         let session = settled(&mut cluster, 0, write(key, &Session::new()));
@@ -128,7 +125,6 @@ fn restarted_node_reconfirms_large_token() {
 #[test]
 fn counter_drops_purged_dependencies() {
     let mut cluster = TestCluster::<Counter>::with(|it| Config::from(it).session_keys_max(4));
-    cluster.0.settle().unwrap();
     for order in 0..12 {
         let (mut session, key) = (Session::new(), format!("order {order}"));
         cluster.run(1, Request::update(ID, key.as_str(), 1), &mut session);

@@ -9,7 +9,6 @@ use stores::eventual::typed::{Event, Request};
 use transport::environment::Seeded;
 use transport::{Context, Effects, Input, NodeId, Process, Time};
 
-use super::contexts::upgraded;
 use super::harness::{ID, TestCluster};
 
 /// Wipes node 0, lets it add these amounts, and returns whether it then detects the loss.
@@ -56,7 +55,7 @@ fn rejection_waits_until_loss_is_durable() {
 }
 
 fn with_updates(updates: &[(u32, i64)]) -> TestCluster<Counter> {
-    let mut cluster = upgraded();
+    let mut cluster = TestCluster::new();
     for &(node, amount) in updates {
         cluster.update(node, "x", amount);
         cluster.0.settle().unwrap();

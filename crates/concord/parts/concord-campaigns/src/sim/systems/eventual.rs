@@ -88,8 +88,8 @@ impl Limits {
         }
 
         let keys = KEYS.len();
-        // A page for each key, the cluster version, and the closing record.
-        let checkpoint = keys + 2;
+        // A page for each key, and the closing record.
+        let checkpoint = keys + 1;
         let changes = self.checkpoint_changes.max(keys).saturating_add(3 * keys);
         LogBound::new(case.nodes, Some(changes.saturating_add(2 * checkpoint)), None)
     }

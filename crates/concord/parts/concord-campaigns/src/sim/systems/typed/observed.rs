@@ -260,8 +260,7 @@ impl Dialogue for Editors {
                 Action::Update(Update::Remove(part, target))
             }
             4 if part != Part::Register => Action::Update(Update::Clear(part)),
-            // A context is the only proof that the cluster version supports resets.
-            5 if has_context => Action::Delete,
+            5 => Action::Delete,
             _ => Action::Update(Update::Add(part, next)),
         };
         Ok(self.edit(client, key, action))
