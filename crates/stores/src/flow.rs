@@ -15,8 +15,7 @@
 //! | versions and stability queries of the eventual store | a probe | `eventual/in_flight.rs` |
 //! | request of a purge, for which no client waits | its [`transmission_ns`] | `purge.rs` |
 //!
-//! Probes are ordinary requests, which every release answers. Safety never depends on them: a
-//! reordered or stale reply costs one needless copy.
+//! Safety never depends on probes: a reordered or stale reply costs one needless copy.
 
 /// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
 const BYTE_NS_MAX: u64 = 16_000;

@@ -36,6 +36,14 @@ impl Describe for EventualStore {
             Message::PurgeEnd { purge, places } => {
                 format!("purge-end {purge}: {} tombstones", places.len())
             }
+            Message::PageFollows { bytes } => format!("announce  a page of {bytes} bytes"),
+            Message::Probe { number, fetched_key: None } => format!("probe     {number}"),
+            Message::Probe { number, fetched_key: Some(key) } => {
+                format!("probe     {number}, after a fetch of {}", key.escape_ascii())
+            }
+            Message::ProbeReply { number } => format!("probe-ack {number}"),
+            Message::TimedProbe { .. } => "probe     of the round-trip time".into(),
+            Message::TimedProbeReply { .. } => "probe-ack of the round-trip time".into(),
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A peer's comparison or fetch shows what it lacked when it sent that message. On a busy link,
 //! most of that is merely queued. `src/flow.rs` explains how probes tell the difference, and
-//! `probe.rs` encodes them.
+//! `probe.rs` sends them.
 //!
 //! | item, for one peer | event | next state |
 //! |---|---|---|

@@ -1,37 +1,35 @@
-//! Messages of the eventual store: replication, anti-entropy and tombstone purges.
+//! Messages of the eventual store: replication, anti-entropy, tombstone purges and flow control.
 
 use alloc::vec::Vec;
 
-use transport::Bytes;
+use transport::{Bytes, Time};
 
 use super::KeyVersions;
 
 /// A message between two replicas.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum Message {
     /// Versions that the sender holds, after a write or as a repair.
     Versions {
-        /// The keys. An entry without any write requests the receiver's versions. An empty list
-        /// announces 16 KiB of a large message that follows.
+        /// The keys. An entry without any write requests the receiver's versions.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
     },
-    /// An anti-entropy message: a summary of the sender's state in some key ranges. A range
-    /// without keys also serves as a probe, whose reply shows that earlier messages are not queued.
+    /// An anti-entropy message: a summary of the sender's state in some key ranges.
     Compare {
         /// The ranges, ordered and disjoint. The keys between them are equal, are being repaired,
         /// or are left to a later exchange.
         parts: Vec<Part>,
     },
-    /// [`Versions`](Self::Versions) from a replica that has entered a purge. This and the following
+    /// [`Versions`](Self::Versions) from a replica that has entered a purge. This and the `Purge`
     /// variants are sent only if [`Config::purge_interval`](super::Config::purge_interval) is set.
     VersionsSince {
         /// The last purge that the sender had entered.
         purge: u64,
-        /// The keys. An entry without any write requests the receiver's versions. An empty list
-        /// announces 16 KiB of a large message that follows.
+        /// The keys. An entry without any write requests the receiver's versions.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
@@ -57,6 +55,48 @@ pub enum Message {
         /// The indices of the keys, ascending.
         places: Vec<u32>,
     },
+    /// Announces a large page of versions, so that the receiver waits for it on a slow link.
+    PageFollows {
+        /// The estimated size of the page.
+        bytes: u64,
+    },
+    /// Requests a reply, which shows that the sender's earlier messages are no longer queued.
+    Probe {
+        /// The sequence number of the probe, among those to this peer since the sender started.
+        number: u64,
+        /// In the CRDT store, a key that the receiver has fetched, and whose versions may still be
+        /// queued. The receiver fetches it again after its reply, if they are still missing.
+        fetched_key: Option<Bytes>,
+    },
+    /// The response to [`Probe`](Self::Probe).
+    ProbeReply {
+        /// The number of the probe.
+        number: u64,
+    },
+    /// Requests a reply, to measure the round-trip time.
+    TimedProbe {
+        /// The time on the sender's monotonic clock.
+        sent_at: Time,
+    },
+    /// The response to [`TimedProbe`](Self::TimedProbe).
+    TimedProbeReply {
+        /// The time in the probe.
+        sent_at: Time,
+    },
+}
+
+impl Message {
+    /// Whether the message only affects when other messages are sent or expected.
+    pub(super) const fn is_flow_control(&self) -> bool {
+        matches!(
+            self,
+            Self::PageFollows { .. }
+                | Self::Probe { .. }
+                | Self::ProbeReply { .. }
+                | Self::TimedProbe { .. }
+                | Self::TimedProbeReply { .. }
+        )
+    }
 }
 
 /// A half-open range of keys, `from..to`.

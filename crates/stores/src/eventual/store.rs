@@ -2,11 +2,11 @@
 //!
 //! | module | handles | changes, besides the log and the counters |
 //! |---|---|---|
-//! | this one | requests, and the dispatch of all inputs | `table`, `responses`, `durable`, `partner` |
+//! | this one | requests, and the dispatch of all inputs | `table`, `responses`, `durable`, `partner`, `in_flight` |
 //! | `repair.rs` | versions from and to peers | `table`, `in_flight`, `partner`, `is_disk_lost` |
 //! | `anti_entropy.rs` | the exchange timer, and comparisons | `exchange_at`, `partner`; expires `dropped_tombstones` |
 //! | `announcement.rs` | announcements of large pages | `partner` |
-//! | `probe.rs` | probes | `in_flight` |
+//! | `probe.rs` | sending probes | `in_flight` |
 //! | `purge.rs` | tombstone garbage collection | `table`, `purges`, `latest_purge`, `dropped_tombstones` |
 //! | `log.rs` | records and checkpoints | `newest`, `paged_checkpoint` |
 //! | `fit.rs` | the environment's size limit | `config` |
@@ -23,12 +23,10 @@ use transport::{
     Token,
 };
 
-use super::announcement::is_announcement;
 use super::dropped::DroppedTombstones;
 use super::fit::WriteLimits;
 use super::in_flight::InFlight;
 use super::partner::Partner;
-use super::probe::Probe;
 use super::purge::BEFORE_FIRST_PURGE;
 use super::record;
 use super::repair::Transfer;
@@ -242,15 +240,14 @@ impl EventualStore {
             return self.discarded.count_shed();
         }
 
-        // These two are encoded as other variants, so they must be recognized first.
-        if let Some(probe) = Probe::of(&message) {
-            return self.on_probe(from, &probe, cx);
-        }
-        if is_announcement(&message) {
-            return self.on_announcement(from, cx.now());
+        let now = cx.now();
+        let interval_ns = self.config.exchange_interval_ns;
+
+        // Flow control messages do not end the wait for a page that their sender has announced.
+        if !message.is_flow_control() {
+            self.partner.on_message(from, now, interval_ns);
         }
 
-        self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
         match message {
             Message::Versions { items, is_answer_wanted } => {
                 let transfer = Transfer::from_wire(is_answer_wanted);
@@ -263,6 +260,17 @@ impl EventualStore {
             Message::Purge { purge, items } => self.on_purge(from, purge, items, cx),
             Message::PurgeHeld { purge, places } => self.on_purge_held(from, purge, &places, cx),
             Message::PurgeEnd { purge, places } => self.on_purge_end(from, purge, &places, cx),
+            Message::PageFollows { bytes } => self.on_announcement(from, bytes, now),
+            Message::Probe { number, .. } => {
+                cx.send_after(from, Message::ProbeReply { number }, self.newest);
+            }
+            Message::ProbeReply { number } => self.in_flight.on_probe_reply(from, number, now),
+            Message::TimedProbe { sent_at } => {
+                cx.send_after(from, Message::TimedProbeReply { sent_at }, self.newest);
+            }
+            Message::TimedProbeReply { sent_at } => {
+                self.partner.record_probe(sent_at, now, interval_ns);
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Messages of the partial store: a coordinator's requests, and the replicas' responses.
 
-use transport::Bytes;
+use transport::{Bytes, Time};
 
 use super::{OperationName, Timestamp, Version};
 
@@ -14,6 +14,7 @@ use super::{OperationName, Timestamp, Version};
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum Message {
     /// Requests the replica's version of the key.
     Read {
@@ -32,23 +33,35 @@ pub enum Message {
         /// The version to store.
         version: Version,
     },
-    /// The response to either request.
+    /// The response to a read or a write.
     Reply {
         /// The operation's ID.
         operation: OperationName,
         /// The response of the replica.
         answer: Answer,
     },
+    /// Tests whether earlier requests are lost, or only delayed: the reply queues behind their
+    /// responses.
+    Probe {
+        /// The time on the sender's monotonic clock.
+        sent_at: Time,
+    },
+    /// The response to [`Probe`](Self::Probe).
+    ProbeReply {
+        /// The time in the probe.
+        sent_at: Time,
+    },
 }
 
 impl Message {
-    /// The ID of the message's operation.
+    /// The ID of the message's operation, or the zero ID for a probe and its reply.
     #[must_use]
     pub const fn operation(&self) -> OperationName {
         match self {
             Self::Read { operation, .. }
             | Self::Write { operation, .. }
             | Self::Reply { operation, .. } => *operation,
+            Self::Probe { .. } | Self::ProbeReply { .. } => OperationName::NONE,
         }
     }
 
@@ -58,7 +71,7 @@ impl Message {
             Self::Write { version, .. } | Self::Reply { answer: Answer::Version(version), .. } => {
                 version.timestamp.counter
             }
-            Self::Read { .. } | Self::Reply { .. } => 0,
+            _ => 0,
         };
         self.operation().incarnation <= OperationName::INCARNATION_MAX
             && counter <= Timestamp::COUNTER_MAX

@@ -7,7 +7,7 @@
 //! | start | persists a new incarnation number, for which all requests to peers wait |
 //! | client write | rejects it, or stores it locally and sends it to all replicas once durable |
 //! | client read | rejects it, or sends it to all replicas or to a read quorum |
-//! | read or write from a peer | responds once the replica's state is durable |
+//! | read, write or probe from a peer | responds once the replica's state is durable |
 //! | response | counts it: the R-th or W-th completes the request, and the last ends the operation |
 //! | durable | releases the local replica's responses |
 //! | reply to a probe | schedules the retransmission of the requests that it has overtaken |
@@ -132,22 +132,11 @@ impl Store {
 
         let (operation, answer) = match message {
             Message::Reply { operation, answer } => {
-                if let Some(probe) = Probe::of(operation) {
-                    self.operations.on_probe_reply(index, probe, cx.now(), &self.config);
-                    return self.on_wake(cx);
-                }
-
                 // No client waits for an operation of an earlier incarnation.
                 if operation.incarnation != self.replica.incarnation {
                     return;
                 }
                 return self.on_response(index, operation.number, answer, cx);
-            }
-            // The reply to a probe must be small, even if the empty key has a large value.
-            Message::Read { operation, key }
-                if key.is_empty() && Probe::of(operation).is_some() =>
-            {
-                (operation, Answer::Version(Version::default()))
             }
             Message::Read { operation, key } => {
                 if key.len() > self.config.limits.key_bytes_max {
@@ -163,6 +152,11 @@ impl Store {
                     return self.ignore();
                 };
                 (operation, answer)
+            }
+            Message::Probe { sent_at } => return cx.send(from, Message::ProbeReply { sent_at }),
+            Message::ProbeReply { sent_at } => {
+                self.operations.on_probe_reply(index, Probe { sent_at }, cx.now(), &self.config);
+                return self.on_wake(cx);
             }
         };
 
@@ -413,7 +407,7 @@ impl Store {
         for (index, to) in self.config.others().filter(|&(index, _)| silent.contains(index)) {
             let sent_at = operation.sent_at(index);
             if let Some(probe) = self.probes.begin(to, sent_at, cx.now(), &self.config) {
-                cx.send(to, Message::Read { operation: probe.name(), key: Bytes::default() });
+                cx.send(to, Message::Probe { sent_at: probe.sent_at });
             }
         }
 

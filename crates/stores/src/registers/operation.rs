@@ -29,6 +29,9 @@ pub struct OperationName {
 impl OperationName {
     /// The last valid incarnation of a node, 2⁴⁸.
     pub const INCARNATION_MAX: u64 = 1 << 48;
+
+    /// Identifies no operation, because incarnations count from 1.
+    pub(crate) const NONE: Self = Self { incarnation: 0, number: 0 };
 }
 
 impl fmt::Display for OperationName {

@@ -1,13 +1,12 @@
 //! Probes of the register stores. `src/flow.rs` explains their purpose.
 //!
-//! A probe is a query for the empty key. Its ID has incarnation 0, which no operation has, and the
-//! sender's local time, which the reply echoes. It must wait for all earlier records, so that it
-//! overtakes no request that waits for the disk.
+//! A probe carries the sender's local time, which the reply echoes. Both must wait for all earlier
+//! records, so that they overtake no request or response that waits for the disk.
 
 use transport::internal::SortedMap;
 use transport::{NodeId, Time};
 
-use super::{Config, OperationName};
+use super::Config;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Probe {
@@ -15,15 +14,6 @@ pub(crate) struct Probe {
 }
 
 impl Probe {
-    /// The probe with this ID, unless the ID belongs to an operation.
-    pub(crate) fn of(name: OperationName) -> Option<Self> {
-        (name.incarnation == 0).then(|| Self { sent_at: Time::ZERO.plus_nanos(name.number) })
-    }
-
-    pub(crate) const fn name(self) -> OperationName {
-        OperationName { incarnation: 0, number: self.sent_at.as_nanos() }
-    }
-
     /// Whether the probe was sent after a message. One from the future predates a restart.
     pub(crate) fn follows(self, message_sent_at: Time, now: Time) -> bool {
         message_sent_at < self.sent_at && self.sent_at <= now

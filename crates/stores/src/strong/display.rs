@@ -8,7 +8,7 @@ use alloc::string::{String, ToString};
 use transport::{Describe, FinalEvent, RequestId, Summary};
 
 use super::{Answer, Message, Standing, Store, Wanted};
-use crate::registers::{Event, Probe, Request, Version};
+use crate::registers::{Event, Request, Version};
 
 /// The maximum number of registers shown.
 const KEYS_SHOWN: usize = 6;
@@ -16,10 +16,6 @@ const KEYS_SHOWN: usize = 6;
 impl Describe for Store {
     fn message(message: &Message) -> String {
         match message {
-            Message::Query { operation, .. } if Probe::of(*operation).is_some() => "probe".into(),
-            Message::Reply { operation, .. } if Probe::of(*operation).is_some() => {
-                "probe-ack".into()
-            }
             Message::Query { operation, key, wanted } => {
                 let key = key.escape_ascii();
                 let wanted = match wanted {
@@ -53,6 +49,12 @@ impl Describe for Store {
             Message::PurgeEnd { purge, places } => {
                 format!("purge-end {purge}: {} tombstones", places.len())
             }
+            Message::PurgeEndRequest { purge } => format!("purge-ask {purge}: has it ended?"),
+            Message::WriteBack { key, version, .. } => {
+                format!("writeback {} = {}", key.escape_ascii(), version_text(version))
+            }
+            Message::Probe { .. } => "probe".into(),
+            Message::ProbeReply { .. } => "probe-ack".into(),
             Message::DiskLost { number } => format!("rejoin    {number}, after a disk loss"),
             Message::DiskLostHeard { number } => format!("ack       of rejoin {number}"),
             Message::Copy { number, after } => {

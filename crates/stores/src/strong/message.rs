@@ -1,14 +1,10 @@
-//! Messages of the strong store: the two ABD phases, tombstone purges and rejoining.
+//! Messages of the strong store: the two ABD phases, tombstone purges, rejoining and probes.
 
 use alloc::vec::Vec;
 
-use transport::Bytes;
+use transport::{Bytes, Time};
 
 use super::{OperationName, Purges, Timestamp, Version};
-use crate::registers::Probe;
-
-/// The ID in messages that belong to no operation. Incarnations count from 1.
-pub(super) const NO_OPERATION: OperationName = OperationName { incarnation: 0, number: 0 };
 
 /// A message between two members.
 ///
@@ -23,6 +19,7 @@ pub(super) const NO_OPERATION: OperationName = OperationName { incarnation: 0, n
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[non_exhaustive]
 pub enum Message {
     /// Phase 1: requests the replica's timestamp or version.
     Query {
@@ -42,7 +39,7 @@ pub enum Message {
         /// The version to store.
         version: Version,
     },
-    /// The response to either request.
+    /// The response to a query or an update.
     Reply {
         /// The operation's ID.
         operation: OperationName,
@@ -68,8 +65,7 @@ pub enum Message {
         /// The deleted keys, with the timestamps of their deletes.
         items: Vec<(Bytes, Timestamp)>,
     },
-    /// The response to [`Purge`](Self::Purge). A member repeats it to request a missing
-    /// [`PurgeEnd`](Self::PurgeEnd).
+    /// The response to [`Purge`](Self::Purge).
     PurgeHeld {
         /// The last purge that the sender has entered.
         purge: u64,
@@ -83,8 +79,8 @@ pub enum Message {
         /// The indices of the keys, ascending.
         places: Vec<u32>,
     },
-    /// Announces that the sender lost its storage and is rejoining. This and the following variants
-    /// are sent only if a node has
+    /// Announces that the sender lost its storage and is rejoining. This and the next three
+    /// variants are sent only if a node has
     /// [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk).
     DiskLost {
         /// A random nonce that identifies this attempt to rejoin.
@@ -114,14 +110,36 @@ pub enum Message {
         /// The sender's purge state, with the floor that the receiver must adopt.
         purges: Purges<Timestamp>,
     },
+    /// Makes two replicas agree on a deleted key, so that a purge can drop it: asks the receiver to
+    /// store this version, unless it has a newer one. It is not acknowledged.
+    WriteBack {
+        /// The last purge that the sender had entered.
+        purge: u64,
+        /// The key.
+        key: Bytes,
+        /// An overdue tombstone, or the version that replaces a tombstone of the receiver.
+        version: Version,
+    },
+    /// Requests a missing [`PurgeEnd`](Self::PurgeEnd) from the leader.
+    PurgeEndRequest {
+        /// The last purge that the sender has entered.
+        purge: u64,
+    },
+    /// Tests whether earlier requests are lost, or only delayed: the reply queues behind their
+    /// responses.
+    Probe {
+        /// The time on the sender's monotonic clock.
+        sent_at: Time,
+    },
+    /// The response to [`Probe`](Self::Probe).
+    ProbeReply {
+        /// The time in the probe.
+        sent_at: Time,
+    },
 }
 
 impl Message {
-    pub(super) fn probe(probe: Probe) -> Self {
-        Self::Query { operation: probe.name(), key: Bytes::default(), wanted: Wanted::Timestamp }
-    }
-
-    /// The ID of the message's operation, or the zero ID for purge and rejoin messages.
+    /// The ID of the message's operation, or the zero ID if it belongs to none.
     #[must_use]
     pub const fn operation(&self) -> OperationName {
         match self {
@@ -129,7 +147,7 @@ impl Message {
             | Self::Update { operation, .. }
             | Self::UpdateSince { operation, .. }
             | Self::Reply { operation, .. } => *operation,
-            _ => NO_OPERATION,
+            _ => OperationName::NONE,
         }
     }
 
@@ -138,6 +156,7 @@ impl Message {
         let timestamp = match self {
             Self::Update { version, .. }
             | Self::UpdateSince { version, .. }
+            | Self::WriteBack { version, .. }
             | Self::Reply { answer: Answer::Version(version), .. } => version.timestamp,
             Self::Reply { answer: Answer::Timestamp { timestamp, .. }, .. } => *timestamp,
             _ => Timestamp::ZERO,

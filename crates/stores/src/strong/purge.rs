@@ -184,14 +184,27 @@ impl Store {
         } else if purge > entered {
             // This node led later purges before it lost its disk.
             self.enter(purge, Vec::new(), cx);
-        } else if !self.purge.is_leading() {
-            // The member may have missed the end. If the outcome is forgotten, it drops nothing.
-            let outcome = &self.repair.outcome;
-            let places = if outcome.purge == purge { outcome.places.clone() } else { Vec::new() };
-            cx.send(from, Message::PurgeEnd { purge, places });
         } else if purge == entered {
             self.purge.record_held(from, indices);
             self.try_complete_purge(cx);
+        }
+    }
+
+    /// Repeats the end of a purge for a member that has missed it. During a purge, the member will
+    /// get that purge's request or its end instead.
+    pub(super) fn on_purge_end_request(
+        &mut self,
+        from: NodeId,
+        purge: u64,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if self.leader() != Some(self.config.id()) {
+            self.ignore();
+        } else if !self.purge.is_leading() {
+            // If the outcome is forgotten, the member drops nothing.
+            let outcome = &self.repair.outcome;
+            let places = if outcome.purge == purge { outcome.places.clone() } else { Vec::new() };
+            cx.send(from, Message::PurgeEnd { purge, places });
         }
     }
 

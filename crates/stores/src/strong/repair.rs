@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | a member lacks a tombstone of the leader | it missed the delete | it stores the tombstones of each `Purge` |
 //! | the leader lacks a tombstone of a member | it missed the delete, or the member could not drop it | the member writes back the tombstones that have outlived [`AGE_INTERVALS`] |
-//! | a member still has a candidate of its latest purge | `PurgeEnd` is lost, or yet to come | the member repeats `PurgeHeld`; if the purge has ended, the leader repeats `PurgeEnd` |
+//! | a member still has a candidate of its latest purge | `PurgeEnd` is lost, or yet to come | the member sends `PurgeEndRequest`; if the purge has ended, the leader repeats `PurgeEnd` |
 //! | the receiver of a tombstone has a newer version | the sender missed a write | the receiver writes that version back |
 //!
 //! A *write-back* is an update that belongs to no operation, and gets no response. It carries its
@@ -24,16 +24,12 @@
 //! arrives while the leader holds the tombstone, or is rejected. Neither rule depends on a time.
 //!
 //! A member has one batch in flight: the next waits for the reply to a probe (`src/flow.rs`).
-//!
-//! A leader of release 0.1.3 or earlier does not repeat `PurgeEnd`. A member that misses it keeps
-//! those tombstones until the next purge.
 
 use alloc::vec::Vec;
 use core::iter;
 
 use transport::{Bytes, Context, NodeId, Time};
 
-use super::message::NO_OPERATION;
 use super::purge::{Deleted, Outcome, estimated_bytes};
 use super::{Message, Standing, Store, Timestamp, Version};
 use crate::purge::{KEYS_MAX, WAIT_INTERVALS_MAX};
@@ -78,7 +74,7 @@ impl Store {
         };
         self.repair.is_probing = true;
         if let Some(probe) = self.probes.begin(leader, sent_at, cx.now(), &self.config) {
-            cx.send(leader, Message::probe(probe));
+            cx.send(leader, Message::Probe { sent_at: probe.sent_at });
         }
     }
 
@@ -125,7 +121,7 @@ impl Store {
         }
         if awaits_end {
             let purge = self.replica.purges.entered;
-            cx.send(leader, Message::PurgeHeld { purge, places: self.purge.held() });
+            cx.send(leader, Message::PurgeEndRequest { purge });
         }
     }
 
@@ -175,7 +171,7 @@ impl Store {
         }
     }
 
-    /// Handles an update that belongs to no operation.
+    /// Stores a peer's write-back. A tombstone that is outdated here gets one in return.
     pub(super) fn on_write_back(
         &mut self,
         from: NodeId,
@@ -214,6 +210,7 @@ impl Store {
 
     /// The message waits for the disk, because a crash could otherwise reuse its timestamp.
     fn write_back(&self, peer: NodeId, key: Bytes, version: Version, cx: &mut Context<'_, Self>) {
-        cx.send(peer, self.update_message(NO_OPERATION, key, version));
+        let purge = self.replica.purges.entered;
+        cx.send(peer, Message::WriteBack { purge, key, version });
     }
 }

@@ -1,6 +1,7 @@
 //! The eventual store: merge laws, regressions, random schedules, invalid input, recovery and cost.
 
 mod allocations;
+mod announcements;
 mod anti_entropy;
 mod harness;
 mod invalid_input;

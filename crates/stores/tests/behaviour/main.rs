@@ -8,6 +8,8 @@ mod groups;
 mod load;
 #[cfg(feature = "serde")]
 mod log_size;
+#[cfg(feature = "codec")]
+mod messages;
 mod partial;
 mod registers;
 #[cfg(feature = "codec")]

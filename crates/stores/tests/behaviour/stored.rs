@@ -6,7 +6,7 @@ use std::time::Duration;
 use stores::crdt::{OrSet, SetUpdate};
 use stores::eventual::typed::{self, CrdtStore, Session};
 use stores::quorum::QuorumSystem;
-use stores::{eventual, registers, strong};
+use stores::{eventual, partial, registers, strong};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
@@ -22,6 +22,14 @@ fn first_release_formats_are_unchanged() {
     let stored = include_str!("../data/stored-eventual.txt");
     assert_unchanged::<eventual::Message>("message", stored);
     assert_unchanged::<eventual::Record>("record", stored);
+}
+
+#[test]
+fn message_formats_are_unchanged() {
+    let messages = include_str!("../data/messages.txt");
+    assert_unchanged::<strong::Message>("strong", messages);
+    assert_unchanged::<partial::Message>("partial", messages);
+    assert_unchanged::<eventual::Message>("eventual", messages);
 }
 
 #[test]

@@ -72,6 +72,9 @@ impl Pair {
                 Message::Compare { parts } => {
                     self.parts = self.parts.max(parts.len());
                 }
+                Message::PageFollows { .. }
+                | Message::Probe { .. }
+                | Message::ProbeReply { .. } => {}
                 other => panic!("no purge was configured: {other:?}"),
             }
             self.bytes += estimated_bytes(&message);
@@ -108,6 +111,7 @@ fn estimated_bytes(message: &Message) -> usize {
                 part.span.from.len() + to + content
             })
             .sum(),
+        Message::PageFollows { .. } | Message::Probe { .. } | Message::ProbeReply { .. } => 8,
         other => panic!("no purge was configured: {other:?}"),
     }
 }

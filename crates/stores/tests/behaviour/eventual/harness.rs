@@ -72,6 +72,7 @@ impl Monitor<EventualStore> for Observer {
             Message::Purge { .. } | Message::PurgeHeld { .. } | Message::PurgeEnd { .. } => {
                 self.purges_sent += 1;
             }
+            _ => {}
         }
     }
 

@@ -50,6 +50,17 @@ fn random_key(random: &mut Seeded) -> transport::Bytes {
     text.as_str().into()
 }
 
+fn random_flow_control(random: &mut Seeded) -> Message {
+    let number = [0, 1, 1 << 40, u64::MAX][random.choose(4) as usize];
+    match random.choose(5) {
+        0 => Message::PageFollows { bytes: number },
+        1 => Message::Probe { number, fetched_key: Some(random_key(random)) },
+        2 => Message::ProbeReply { number },
+        3 => Message::TimedProbe { sent_at: Time::from_nanos(number) },
+        _ => Message::TimedProbeReply { sent_at: Time::from_nanos(number) },
+    }
+}
+
 fn random_message(random: &mut Seeded) -> Message {
     let items = |random: &mut Seeded| {
         let item = |random: &mut Seeded| KeyVersions {
@@ -58,6 +69,9 @@ fn random_message(random: &mut Seeded) -> Message {
         };
         (0..random.choose(4)).map(|_| item(random)).collect()
     };
+    if random.choose(8) == 0 {
+        return random_flow_control(random);
+    }
     if random.choose(2) == 0 {
         return Message::Versions { items: items(random), is_answer_wanted: random.choose(2) == 0 };
     }

@@ -1,17 +1,21 @@
 //! Invalid messages cause no panic, and no request is lost or completes twice.
 
 use stores::partial::{Answer, Event, Message, OperationName, Refusal, Timestamp};
-use transport::Process;
 use transport::environment::Seeded;
+use transport::{Process, Time};
 
 use super::harness::{Generate, TestCluster, value};
 use crate::registers::version;
 
 fn any_message(random: &mut Seeded) -> Message {
     let (operation, key) = random.operation_and_key();
-    match random.below(4) {
+    match random.below(5) {
         0 => Message::Read { operation, key },
         1 => Message::Write { operation, key, version: random.version() },
+        2 => {
+            let sent_at = Time::from_nanos(random.counter());
+            [Message::Probe { sent_at }, Message::ProbeReply { sent_at }][random.below(2)].clone()
+        }
         _ => {
             let answer = match random.below(3) {
                 0 => Answer::Version(random.version()),

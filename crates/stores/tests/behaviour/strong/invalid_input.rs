@@ -3,7 +3,7 @@
 
 use stores::strong::{Answer, Event, Message, OperationName, Refusal, Timestamp, Wanted};
 
-use super::harness::TestCluster;
+use super::harness::{TestCluster, majority};
 use crate::registers::version;
 
 /// Covers messages from non-members and from the node itself, invalid timestamps, oversized keys
@@ -72,12 +72,15 @@ fn out_of_range_counter_is_ignored() {
     let version = || version(Timestamp::COUNTER_MAX + 1, 1, b"last");
     let timestamp = version().timestamp;
     let name = |incarnation| OperationName { incarnation, number: 0 };
-    let mut cluster = TestCluster::new(3);
+    let mut cluster = TestCluster::with(&majority(3), 0, |config| {
+        config.purge_interval(std::time::Duration::from_secs(1)).unwrap()
+    });
     let write = cluster.write(0, "x", "a");
     let read = cluster.read(0, "x");
 
     let mut messages = vec![
         Message::Update { operation: name(1), key: "x".into(), version: version() },
+        Message::WriteBack { purge: 0, key: "x".into(), version: version() },
         Message::Query {
             operation: name(OperationName::INCARNATION_MAX + 1),
             key: "x".into(),

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use stores::strong::{Config, Message, Record, Request, Standing, Store, Timestamp, Version};
 use transport::cluster::Cluster;
+use transport::network::Envelope;
 use transport::{NodeId, RequestId};
 
-use super::harness::{Packet, TestCluster, majority, value};
+use super::harness::{TestCluster, majority, value};
 
 const INTERVAL: Duration = Duration::from_millis(10);
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
@@ -34,6 +35,10 @@ fn record(key: &str, counter: u64, node: NodeId, text: Option<&str>) -> Record {
 /// Tombstones that only this node holds.
 fn tombstones(node: NodeId, count: usize) -> Vec<Record> {
     (0..count).map(|number| record(&format!("{node}-{number}"), 1, node, None)).collect()
+}
+
+const fn is_write_back(packet: &Envelope<Message>) -> bool {
+    matches!(packet.message, Message::WriteBack { .. })
 }
 
 fn keys(cluster: &Cluster<Store>) -> [usize; 3] {
@@ -76,6 +81,19 @@ fn missed_end_of_purge_is_repaired() {
     cluster.run(20 * INTERVAL).unwrap();
     assert!((0..3).all(|id| cluster.store(id).versions().len() == 0));
     cluster.assert_linearizable();
+}
+
+#[test]
+fn only_leader_repeats_end_of_completed_purge() {
+    let mut cluster = with_disks(10, |_| tombstones(NODES[0], 1));
+    let request = || Message::PurgeEndRequest { purge: 1 };
+    cluster.wake(NODES[0]).unwrap();
+    assert_eq!(cluster.inject(NODES[0], NODES[1], request()).unwrap(), []);
+
+    cluster.settle().unwrap();
+    let end = Message::PurgeEnd { purge: 1, places: vec![0] };
+    assert_eq!(cluster.inject(NODES[0], NODES[1], request()).unwrap(), [end]);
+    assert_eq!(cluster.inject(NODES[2], NODES[1], request()).unwrap(), []);
 }
 
 /// No replica has room for a tombstone of another, and all restart while they are over the limit.
@@ -132,7 +150,7 @@ fn newer_values_return_in_bounded_batches() {
     });
     cluster.wake(NODES[0]).unwrap();
     cluster.deliver(0).unwrap();
-    assert_eq!(cluster.wire.iter().filter(|packet| packet.is_update()).count(), 2);
+    assert_eq!(cluster.wire.iter().filter(|packet| is_write_back(packet)).count(), 2);
 
     cluster.run(5 * INTERVAL).unwrap();
     assert!(cluster.running(NODES[0]).unwrap().versions().all(|(_, it)| it.value.is_some()));
@@ -146,7 +164,7 @@ fn delayed_write_back_resurrects_nothing() {
     });
     cluster.wake(NODES[0]).unwrap();
     cluster.deliver(0).unwrap();
-    let late = cluster.wire.iter().find(|packet| packet.is_update()).unwrap().clone();
+    let late = cluster.wire.iter().find(|packet| is_write_back(packet)).unwrap().clone();
 
     let delete = Request::Write { id: RequestId(1), key: "x".into(), value: None };
     cluster.request(NODES[1], delete).unwrap();

@@ -1,8 +1,8 @@
 //! Fuzzing of the strong store with random, possibly invalid messages.
 
 use stores::strong::{Answer, Message, Wanted};
-use transport::Process;
 use transport::environment::Seeded;
+use transport::{Process, Time};
 
 use super::harness::{Generate, TestCluster};
 use testkit::times;
@@ -10,9 +10,13 @@ use testkit::times;
 fn any_message(random: &mut Seeded) -> Message {
     let (operation, key) = random.operation_and_key();
     let wanted = [Wanted::Timestamp, Wanted::Version][random.below(2)];
-    match random.below(4) {
+    match random.below(5) {
         0 => Message::Query { operation, key, wanted },
         1 => Message::Update { operation, key, version: random.version() },
+        2 => {
+            let sent_at = Time::from_nanos(random.counter());
+            [Message::Probe { sent_at }, Message::ProbeReply { sent_at }][random.below(2)].clone()
+        }
         _ => {
             let answer = match random.below(4) {
                 0 => Answer::Timestamp {

@@ -208,5 +208,11 @@ impl System for Strong {
 }
 
 const fn is_purge(message: &Message) -> bool {
-    matches!(message, Message::Purge { .. } | Message::PurgeHeld { .. } | Message::PurgeEnd { .. })
+    matches!(
+        message,
+        Message::Purge { .. }
+            | Message::PurgeHeld { .. }
+            | Message::PurgeEnd { .. }
+            | Message::PurgeEndRequest { .. }
+    )
 }
