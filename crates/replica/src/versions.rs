@@ -14,20 +14,27 @@
 //! entry of step 2 counts. A report from an earlier term may come from a node that has since been
 //! downgraded. Only a `Routed` node takes steps 1 and 2.
 //!
+//! # The minimum version
+//!
+//! Every build that may still run supports [`Machine::CLUSTER_VERSION_MIN`], so it needs no
+//! reports. Below it, any leader takes step 2 for that version at once, as one of its `alarms`.
+//! Until a node has applied that entry, it takes no other step, and plans no request.
+//!
 //! # State
 //!
-//! Owns [`Agreement`], and changes nothing else. Its steps are ordinary requests.
+//! Owns [`Agreement`], and changes nothing else. Above the minimum, its steps are ordinary
+//! requests.
 
 use alloc::vec::Vec;
 
 use raft_core::{Batch, Members, Term};
 use transport::environment::ClusterVersions;
 use transport::internal::SortedMap;
-use transport::{Context, NodeId};
+use transport::{Context, NodeId, Time};
 
 use crate::message::{Origin, Wire};
 use crate::replica::ReplicaProcess;
-use crate::{Machine, Replica};
+use crate::{Machine, Plan, Replica};
 
 /// A step of the cluster version agreement.
 ///
@@ -102,6 +109,26 @@ impl<M: Machine, W> Replica<M, W> {
         self.machine().cluster_version() < self.machine().supported_version()
     }
 
+    fn minimum_version(&self) -> u32 {
+        M::CLUSTER_VERSION_MIN.min(self.machine().supported_version())
+    }
+
+    /// Whether the entry that puts the minimum version in force is still to be applied.
+    #[inline]
+    pub(crate) fn is_below_minimum_version(&self) -> bool {
+        self.machine().cluster_version() < self.minimum_version()
+    }
+
+    /// The command that puts the minimum version in force, at the log time `now`.
+    #[cold]
+    pub(crate) fn minimum_version_command(&self, now: Time, random: u64) -> Option<M::Command> {
+        let step = VersionStep::Activated { version: self.minimum_version(), random };
+        match self.machine().plan(&M::version_request(step)?, now, &self.raft) {
+            Plan::Write(command) => Some(command),
+            _ => None,
+        }
+    }
+
     /// Records the reports (step 1) in a committed batch.
     pub(crate) fn record_version_reports(&mut self, batch: &Batch<M::Command>) {
         for step in batch.entries().iter().filter_map(M::version_step) {
@@ -118,7 +145,8 @@ impl<M: Machine, W> Replica<M, W> {
     ) where
         W: Wire<M>,
     {
-        if !P::Message::IS_ROUTED || self.raft.leader().is_none() {
+        if !P::Message::IS_ROUTED || self.raft.leader().is_none() || self.is_below_minimum_version()
+        {
             return;
         }
 
@@ -174,6 +202,9 @@ impl<M: Machine, W> Replica<M, W> {
         } else {
             0
         };
-        ClusterVersions { advertised, active: self.machine().cluster_version() }
+
+        // The minimum needs no report, so a build that lacks it must be rejected from the start.
+        let active = self.machine().cluster_version().max(self.minimum_version());
+        ClusterVersions { advertised, active }
     }
 }

@@ -1,5 +1,5 @@
-//! Alarms: the commands that a leader proposes by itself, when a timer of the machine expires or
-//! the log's wall clock needs a correction.
+//! Alarms: the commands that a leader proposes by itself, when a timer of the machine expires,
+//! the log's wall clock needs a correction, or the minimum cluster version is not in force.
 //!
 //! # Invariant
 //!
@@ -54,7 +54,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.alarms.due = self.next_alarm(cx);
     }
 
-    /// Proposes a correction or the machine's timer command, if the timer has expired.
+    /// Proposes the command that is due, if the timer has expired.
     pub(super) fn fire_alarm<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         if self.alarms.due.is_none_or(|due| due > cx.now()) {
             return;
@@ -62,7 +62,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.alarms.not_before = cx.now() + ALARM_INTERVAL;
 
         let now = self.time(cx);
-        if let Some(command) = self.correction(now, cx).or_else(|| self.timer_command(now)) {
+        let command = if self.is_below_minimum_version() {
+            self.minimum_version_command(now, cx.choose(u64::MAX))
+        } else {
+            self.correction(now, cx).or_else(|| self.timer_command(now))
+        };
+        if let Some(command) = command {
             self.note_stamp(now, cx);
             self.submit_alarm(Request::Propose { id: ALARM, command }, cx);
         }
@@ -79,7 +84,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.step_raft(Input::Request(request), cx);
     }
 
-    /// The monotonic time at which the machine's next timer or clock correction is due.
+    /// The monotonic time at which the next command is due.
     fn next_alarm<P: Process>(&self, cx: &Context<'_, P>) -> Option<Time> {
         if !self.leads() || self.is_behind() {
             return None;
@@ -91,6 +96,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let now = self.time(cx);
         let due = match self.correction(now, cx) {
             Some(_) => now,
+            None if self.is_below_minimum_version() => now,
             None if self.awaits_wall_clock(now, cx) => return None,
             None => self.machine.due()?,
         };

@@ -3,15 +3,17 @@
 use std::time::Duration;
 
 use raft_core::{Command, Index, Raft};
-use replica::{Config, Event, Machine, Plan, Request, Routed, VersionStep};
+use replica::{Config, Event, Machine, Plan, Replica, Request, Routed, VersionStep};
 use transport::cluster::Cluster;
-use transport::{NodeId, RequestId, Time};
+use transport::environment::Managed;
+use transport::{Input, NodeId, RequestId, Time};
 
 const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// A running total. From cluster version 1 on, each number is added twice.
+/// A running total. From cluster version 1 on, each number is added twice. `MIN` is the minimum
+/// version.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-struct Sum {
+struct Sum<const MIN: u32 = 0> {
     /// The newest version that this build supports.
     supported: u32,
     version: u32,
@@ -22,19 +24,22 @@ struct Sum {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Entry {
     Add(u64),
+    ReadVersion,
     Version(VersionStep),
     Load { sum: u64, version: u32, cluster: u64 },
 }
 
 impl Command for Entry {}
 
-impl Machine for Sum {
+impl<const MIN: u32> Machine for Sum<MIN> {
     type Request = Entry;
     type Command = Entry;
     type Reply = u64;
 
+    const CLUSTER_VERSION_MIN: u32 = MIN;
+
     fn plan(&self, entry: &Entry, _: Time, _: &Raft<Entry>) -> Plan<Self> {
-        Plan::Write(entry.clone())
+        if *entry == Entry::ReadVersion { Plan::Read } else { Plan::Write(entry.clone()) }
     }
 
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<u64> {
@@ -45,7 +50,8 @@ impl Machine for Sum {
                 self.version = *version;
                 self.cluster = if self.cluster == 0 { *random } else { self.cluster };
             }
-            Entry::Version(_) => {} // An old build ignores these commands.
+            // An old build ignores the steps of the agreement.
+            Entry::Version(_) | Entry::ReadVersion => {}
             Entry::Load { sum, version, cluster } => {
                 (self.sum, self.version, self.cluster) = (*sum, *version, *cluster);
             }
@@ -54,7 +60,7 @@ impl Machine for Sum {
     }
 
     fn read(&self, _: &Entry) -> u64 {
-        self.sum
+        self.version.into()
     }
 
     fn snapshot(&self) -> Vec<Entry> {
@@ -83,8 +89,8 @@ impl Machine for Sum {
 }
 
 /// A node that supports version `supported`, and takes a snapshot every `entries` entries.
-fn config(id: NodeId, supported: u32, entries: u64) -> Config<Sum> {
-    let raft = raft_core::Config::new(id, IDS).unwrap();
+fn config<const MIN: u32>(id: NodeId, supported: u32, entries: u64) -> Config<Sum<MIN>> {
+    let raft = raft_core::Config::new(id, IDS).unwrap().follower_reads();
     Config::new(raft, Sum { supported, ..Sum::default() }).snapshots(entries, 1 << 20)
 }
 
@@ -116,7 +122,7 @@ fn restart_with_version(
     assert_eq!(done.count(), 5);
 }
 
-fn machines(cluster: &Cluster<Routed<Sum>>) -> [(u32, u64, u64); 3] {
+fn machines<const MIN: u32>(cluster: &Cluster<Routed<Sum<MIN>>>) -> [(u32, u64, u64); 3] {
     IDS.map(|id| {
         let machine = cluster.process(id).unwrap().machine();
         (machine.version, machine.cluster, machine.sum)
@@ -168,11 +174,137 @@ fn versions_activate_one_at_a_time() {
     }
     assert_eq!(machines(&cluster).map(|it| it.0), [2; 3]);
 
-    let log = cluster.process(IDS[0]).unwrap().raft().log();
-    let begun =
-        log.batches().iter().flat_map(|batch| batch.entries()).filter_map(|entry| match entry {
-            Entry::Version(VersionStep::Activated { version, .. }) => Some(*version),
-            _ => None,
-        });
-    assert_eq!(begun.collect::<Vec<_>>(), [1, 2]);
+    assert_eq!(activated(cluster.process(IDS[0]).unwrap().raft()), [1, 2]);
+}
+
+/// The versions that the entries of a log put in force.
+fn activated(raft: &Raft<Entry>) -> Vec<u32> {
+    let entries = raft.log().batches().iter().flat_map(|batch| batch.entries());
+    let versions = entries.filter_map(|entry| match entry {
+        Entry::Version(VersionStep::Activated { version, .. }) => Some(*version),
+        _ => None,
+    });
+    versions.collect()
+}
+
+/// A cluster whose minimum version is 2, in the builds that support it.
+type WithMinimum = Cluster<Routed<Sum<2>>>;
+
+fn with_minimum(supported: u32) -> WithMinimum {
+    WithMinimum::new(IDS, |id| config(id, supported, 1_000)).start().unwrap()
+}
+
+fn replies(events: &[Event<Entry, u64>]) -> Vec<u64> {
+    let replies = events.iter().filter_map(|event| match event {
+        Event::Done { reply, .. } => Some(*reply),
+        _ => None,
+    });
+    replies.collect()
+}
+
+/// Submits a request, and returns all replies that its node has given after two seconds.
+fn call(cluster: &mut WithMinimum, node: NodeId, ask: Entry) -> Vec<u64> {
+    cluster.request(node, Request { id: RequestId(1), ask }).unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    replies(&cluster.take_events(node))
+}
+
+#[test]
+fn minimum_version_needs_no_absent_member() {
+    for node in [IDS[0], IDS[1]] {
+        for (ask, reply) in [(Entry::Add(5), 10), (Entry::ReadVersion, 2)] {
+            let mut cluster = with_minimum(3);
+            cluster.crash(IDS[2], 0).unwrap();
+            cluster.wake(IDS[0]).unwrap();
+            assert_eq!(call(&mut cluster, node, ask), [reply], "{node}");
+            assert_eq!(activated(cluster.process(node).unwrap().raft()), [2]);
+
+            // A later version still needs every member.
+            cluster.restart(IDS[2]).unwrap();
+            cluster.run(Duration::from_secs(2)).unwrap();
+            assert_eq!(activated(cluster.process(IDS[2]).unwrap().raft()), [2, 3]);
+        }
+    }
+}
+
+#[test]
+fn minimum_version_needs_no_request() {
+    let on_request = |id| config(id, 3, 1_000).raise_version_on_request();
+    let mut cluster = WithMinimum::new(IDS, on_request).start().unwrap();
+    assert_eq!(call(&mut cluster, IDS[0], Entry::ReadVersion), [2]);
+    assert_eq!(machines(&cluster).map(|it| it.0), [2; 3]);
+}
+
+#[test]
+fn minimum_version_is_reported_before_its_entry() {
+    let cluster = with_minimum(3);
+    let node = cluster.process(IDS[0]).unwrap();
+    assert_eq!((node.machine().version, node.cluster_versions().active), (0, 2));
+}
+
+#[test]
+fn old_log_keeps_its_results_below_minimum_version() {
+    let mut cluster = with_minimum(0);
+    assert_eq!(call(&mut cluster, IDS[0], Entry::Add(1)), [1]);
+    for id in IDS {
+        cluster.crash(id, usize::MAX).unwrap();
+        cluster.configure(id, config(id, 2, 1_000)).unwrap();
+    }
+
+    cluster.restart(IDS[0]).unwrap();
+    cluster.restart(IDS[1]).unwrap();
+    assert_eq!(call(&mut cluster, IDS[0], Entry::Add(5)), [11]);
+
+    cluster.restart(IDS[2]).unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    assert_eq!(machines(&cluster).map(|it| (it.0, it.2)), [(2, 11); 3]);
+}
+
+#[test]
+fn minimum_version_survives_leader_change() {
+    let [old, second, third] = IDS;
+    for is_replicated in [false, true] {
+        let mut cluster = with_minimum(2);
+        let holder = if is_replicated { second } else { old };
+        cluster.wake(old).unwrap();
+        while activated(cluster.process(holder).unwrap().raft()).is_empty() {
+            cluster.step(old, Input::Wake).unwrap();
+            cluster.flush().unwrap();
+            cluster.deliver(0).unwrap();
+        }
+        assert_eq!(machines(&cluster).map(|it| it.0), [0; 3]);
+        cluster.crash(old, usize::MAX).unwrap();
+        cluster.wire.clear();
+
+        cluster.run_until(|it| it.process(third).unwrap().raft().term().0 > 1).unwrap();
+        assert_eq!(call(&mut cluster, third, Entry::Add(5)), [10]);
+
+        cluster.restart(old).unwrap();
+        cluster.run(Duration::from_secs(2)).unwrap();
+        for id in IDS {
+            assert_eq!(activated(cluster.process(id).unwrap().raft()), [2], "{id}");
+        }
+    }
+}
+
+#[test]
+fn plain_replica_serves_nothing_below_minimum_version() {
+    let [leader, follower, _] = IDS;
+    let config = |id| config(id, 2, 1_000);
+    let mut cluster = Cluster::<Replica<Sum<2>>>::new(IDS, config).start().unwrap();
+    cluster.wake(leader).unwrap();
+    while cluster.process(follower).unwrap().raft().leader().is_none() {
+        cluster.deliver(0).unwrap();
+    }
+
+    let read = |id| Request { id: RequestId(id), ask: Entry::ReadVersion };
+    cluster.request(leader, read(1)).unwrap();
+    cluster.request(follower, read(1)).unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    assert_eq!(replies(cluster.events(leader)), [2]);
+    assert!(cluster.events(follower).iter().any(|it| matches!(it, Event::Refused { .. })));
+
+    cluster.request(follower, read(2)).unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+    assert_eq!(replies(cluster.events(follower)), [2]);
 }
