@@ -228,14 +228,6 @@ fn minimum_version_needs_no_absent_member() {
 }
 
 #[test]
-fn minimum_version_needs_no_request() {
-    let on_request = |id| config(id, 3, 1_000).raise_version_on_request();
-    let mut cluster = WithMinimum::new(IDS, on_request).start().unwrap();
-    assert_eq!(call(&mut cluster, IDS[0], Entry::ReadVersion), [2]);
-    assert_eq!(machines(&cluster).map(|it| it.0), [2; 3]);
-}
-
-#[test]
 fn minimum_version_is_reported_before_its_entry() {
     let cluster = with_minimum(3);
     let node = cluster.process(IDS[0]).unwrap();
@@ -246,9 +238,11 @@ fn minimum_version_is_reported_before_its_entry() {
 fn old_log_keeps_its_results_below_minimum_version() {
     let mut cluster = with_minimum(0);
     assert_eq!(call(&mut cluster, IDS[0], Entry::Add(1)), [1]);
+
+    // Only the versions above the minimum wait for an operator's request.
     for id in IDS {
         cluster.crash(id, usize::MAX).unwrap();
-        cluster.configure(id, config(id, 2, 1_000)).unwrap();
+        cluster.configure(id, config(id, 3, 1_000).raise_version_on_request()).unwrap();
     }
 
     cluster.restart(IDS[0]).unwrap();
