@@ -32,8 +32,8 @@
 //! - *No false alarm*: only digests of one entry are compared. The process must drop the notes of
 //!   builds that define the digest differently, or [distinguish](Comparisons::with_definition)
 //!   them.
-//! - *Backward compatibility*: earlier releases receive no tables, because a table is empty until
-//!   the first comparison entry, and an empty table is not sent.
+//! - *Silence while unused*: a table is empty until the first comparison entry, and an empty table
+//!   is not sent.
 
 mod fence;
 mod table;

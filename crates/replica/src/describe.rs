@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use raft_core::Raft;
 use transport::{Describe, FinalEvent, RequestId, Summary};
 
-use crate::message::{Answer, Attempt, Wire};
+use crate::message::{Answer, Attempt, Forward, ForwardNotice, Purpose, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
 impl<M, W> Describe for Replica<M, W>
@@ -18,14 +18,16 @@ where
     fn message(message: &W) -> String {
         match message.clone().receive() {
             Message::Raft(message) => Raft::message(&message),
-            Message::Forward(forward) => match forward.noted() {
-                Some(note) => format!("Note {note:?}"),
-                None => format!("Forward {} {:?}", attempt_id(forward.attempt), forward.ask),
+            Message::Forward(Forward { purpose, ask, .. }) => match purpose {
+                Purpose::Request(attempt) => format!("Forward {} {ask:?}", attempt_id(attempt)),
+                Purpose::Note => format!("Note {ask:?}"),
             },
-            Message::Answer(answer) => match answer.noticed() {
-                Some(notice) => format!("ForwardNotice {} {notice:?}", attempt_id(answer.attempt)),
-                None => format!("ForwardReply {} {:?}", attempt_id(answer.attempt), answer.outcome),
-            },
+            Message::Answer(Answer { attempt, outcome, .. }) => {
+                format!("ForwardReply {} {outcome:?}", attempt_id(attempt))
+            }
+            Message::Notice(ForwardNotice { attempt, kind }) => {
+                format!("ForwardNotice {} {kind:?}", attempt_id(attempt))
+            }
         }
     }
 

@@ -11,6 +11,7 @@ pub mod guide {}
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
 
+/// [changelog]: # "crates/CHANGELOG.md in the repository"
 /// [`crates/runtime/docs/running.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/upgrades.md")]

@@ -12,6 +12,7 @@ mod leases;
 mod load;
 mod long_steps;
 mod members;
+mod messages;
 mod overload;
 mod pauses;
 mod queue;

@@ -1,0 +1,64 @@
+//! The wire format of [`Message`], in which a request and a note are separate variants.
+//!
+//! Bincode identifies a variant by its position, and messages can be stored. So only append
+//! variants, and never change a field.
+
+use raft_core::Command;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::{Answer, Attempt, Forward, ForwardNotice, Message, Purpose};
+
+/// A message, whose parts are borrowed for encoding, and owned after decoding.
+#[derive(Deserialize, Serialize)]
+#[serde(rename = "Message")]
+enum Encoded<M, Q, A> {
+    Raft(M),
+    Forward(Request<Q>),
+    Answer(A),
+    Note(Q),
+    Notice(ForwardNotice),
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename = "Forward")]
+struct Request<Q> {
+    attempt: Attempt,
+    ask: Q,
+}
+
+impl<C: Serialize, Q: Serialize, R: Serialize> Serialize for Message<C, Q, R> {
+    #[inline]
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let encoded = match self {
+            Self::Raft(message) => Encoded::Raft(message),
+            Self::Forward(Forward { purpose, ask, .. }) => match *purpose {
+                Purpose::Request(attempt) => Encoded::Forward(Request { attempt, ask }),
+                Purpose::Note => Encoded::Note(ask),
+            },
+            Self::Answer(answer) => Encoded::Answer(answer),
+            Self::Notice(notice) => Encoded::Notice(*notice),
+        };
+        encoded.serialize(serializer)
+    }
+}
+
+impl<'de, C, Q, R> Deserialize<'de> for Message<C, Q, R>
+where
+    C: Command + Deserialize<'de>,
+    Q: Deserialize<'de>,
+    R: Deserialize<'de>,
+{
+    #[inline]
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let encoded = Encoded::<raft_core::Message<C>, Q, Answer<R>>::deserialize(deserializer)?;
+        Ok(match encoded {
+            Encoded::Raft(message) => Self::Raft(message),
+            Encoded::Forward(Request { attempt, ask }) => {
+                Self::Forward(Forward::new(Purpose::Request(attempt), ask))
+            }
+            Encoded::Answer(answer) => Self::Answer(answer),
+            Encoded::Note(content) => Self::Forward(Forward::note(content)),
+            Encoded::Notice(notice) => Self::Notice(notice),
+        })
+    }
+}
