@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::codec::{self, COMMAND_DEPTH_MAX};
-use crate::entry::{ENTRY_VERSION, ENTRY_VERSION_FIRST};
+use crate::entry::ENTRY_VERSION;
 use crate::error::Halt;
 use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Service};
 
@@ -18,19 +18,8 @@ use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Se
 pub struct Build {
     pub(crate) version: u32,
     pub(crate) kind: Kind,
-    pub(crate) entry_versions: EntryVersions,
-}
-
-/// The initial and the newest supported log entry format version (see `entry`). Only tests and
-/// simulations deviate from [`CURRENT`](Self::CURRENT).
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct EntryVersions {
-    pub(crate) initial: u32,
-    pub(crate) supported: u32,
-}
-
-impl EntryVersions {
-    const CURRENT: Self = Self { initial: ENTRY_VERSION_FIRST, supported: ENTRY_VERSION };
+    /// The newest entry version that it supports. Only tests deviate from [`ENTRY_VERSION`].
+    pub(crate) entry_version: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -54,12 +43,12 @@ impl Build {
             new: || Box::new(S::default()),
             load: |reader| Ok(Box::new(codec::read::<S>(reader)?)),
         };
-        Self { version: S::VERSION, kind, entry_versions: EntryVersions::CURRENT }
+        Self { version: S::VERSION, kind, entry_version: ENTRY_VERSION }
     }
 
     pub(crate) fn on_disk<D: DiskService>() -> Self {
         let kind = Kind::Disk(|directory| Ok(Box::new(DiskAdapter(D::open(directory)?))));
-        Self { version: D::VERSION, kind, entry_versions: EntryVersions::CURRENT }
+        Self { version: D::VERSION, kind, entry_version: ENTRY_VERSION }
     }
 }
 

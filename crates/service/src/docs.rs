@@ -19,8 +19,6 @@ pub mod design {}
 #[doc = include_str!("../docs/disk.md")]
 pub mod disk {}
 
-/// [upgrades]: upgrades#upgrading-concord
-///
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
@@ -44,5 +42,7 @@ pub mod operations {}
 #[cfg_attr(not(feature = "simulate"), doc = "Testing needs the feature `simulate`.")]
 pub mod testing {}
 
+/// [changelog]: # "crates/CHANGELOG.md in the repository"
+///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}

@@ -14,9 +14,11 @@
 //! | 1 | if the key table is full by each replica's own count, which depends on how its build encodes replies |
 //! | 2 | if the leader has logged it as [`Action::WriteIfKnown`] |
 //!
-//! Version 2 also adds [`Action::OpenLearner`], [`Action::Compare`], [`Call::Join`],
-//! [`Call::Transfer`] and [`Call::Digests`]. From version 3 on, the removal of a member retires its
-//! ID in the tables.
+//! Version 2 also adds [`Action::OpenLearner`] and [`Action::Compare`]. From version 3 on, the
+//! removal of a member retires its ID in the tables.
+//!
+//! Every log begins at version 1. A leader logs nothing before the entry that puts
+//! [`ENTRY_VERSION_MIN`] in force, so earlier versions apply only to the replay of old entries.
 
 use std::time::Duration;
 
@@ -24,18 +26,17 @@ use raft_core::Command;
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
-/// The entry version of a new cluster, and the newest one that this crate supports.
+/// The entry version at the start of every log. Logs do not record it, so it never changes.
 pub(crate) const ENTRY_VERSION_FIRST: u32 = 1;
+
+/// The entry version that every release which can connect supports.
+pub(crate) const ENTRY_VERSION_MIN: u32 = 3;
+
+/// The newest entry version that this release supports.
 pub(crate) const ENTRY_VERSION: u32 = 3;
 
 /// From this entry version on, the leader decides whether the key table is full.
 pub(crate) const LEADER_ADMITS_KEYS: u32 = 2;
-
-/// From this entry version on, nodes can stay learners, and the leadership can go to a named node.
-pub(crate) const HAS_CONTROLS: u32 = 2;
-
-/// From this entry version on, the replicas are compared.
-pub(crate) const COMPARES_REPLICAS: u32 = 2;
 
 /// From this entry version on, the tables record the IDs of removed nodes.
 pub(crate) const RETIRES_IDS: u32 = 3;
@@ -129,8 +130,7 @@ pub(crate) enum Call {
     AddLearner(NodeId),
     Promote(NodeId),
     Remove(NodeId),
-    /// Sent only by an earlier release: a request to step down, from a node that is no longer the
-    /// leader.
+    /// Reserved: it is never sent, and keeps the positions of the later variants.
     StepDown(NodeId),
     /// Like `AddLearner`, unless the node was removed.
     Join {
@@ -141,6 +141,11 @@ pub(crate) enum Call {
     Transfer(NodeId),
     /// Sent only as a note: an out-of-band message that gets no response.
     Digests(Digests),
+    /// Sent only as a note: during this session, the sender supports this entry version.
+    SupportsEntries {
+        session: u64,
+        version: u32,
+    },
 }
 
 /// The table of digests and verdicts at one node.

@@ -91,9 +91,9 @@ pub(crate) struct Server {
     /// Attempts up to this number may have been sent to more than one leader.
     redirected_to: u64,
     session: Option<u64>,
-    /// After a node opens its first session, writes with an idempotency key wait until this time
-    /// for the newest entry version to be activated.
-    keys_wait_until: Time,
+    /// After a node opens its first session, its writes wait until this time for the cluster
+    /// version of its build.
+    writes_wait_until: Time,
     write_count: u64,
     /// The sequence numbers of the writes that have not ended.
     open_writes: BTreeSet<u64>,
@@ -409,7 +409,7 @@ impl Recover for Server {
             exposed_term: Term(0),
             redirected_to: 0,
             session: None,
-            keys_wait_until: Time::ZERO,
+            writes_wait_until: Time::ZERO,
             write_count: 0,
             open_writes: BTreeSet::new(),
             handovers: Vec::new(),

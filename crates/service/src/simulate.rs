@@ -41,6 +41,7 @@ use std::{fs, thread};
 
 use transport::environment::Choose;
 
+use crate::entry::ENTRY_VERSION;
 use crate::{OnDisk, Replicated, Service};
 use scenario::Options;
 use seed::Run;
@@ -132,6 +133,8 @@ impl Debug for Random<'_> {
 #[must_use]
 pub struct Simulation<S: Simulated> {
     previous: Option<Candidate<S::Contents>>,
+    /// The newest entry version of the build `S`. Only tests deviate from [`ENTRY_VERSION`].
+    entry_version: u32,
     options: Options,
 }
 
@@ -156,7 +159,7 @@ impl<S: Simulated> Simulation<S> {
     pub const fn new() -> Self {
         let options =
             Options { nodes: 3, clients: None, timeout: None, key_bytes_max: None, duration: None };
-        Self { previous: None, options }
+        Self { previous: None, entry_version: ENTRY_VERSION, options }
     }
 
     /// Sets the number of initial members, at least one. The default is three. The runs of a

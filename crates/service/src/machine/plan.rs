@@ -3,6 +3,8 @@
 //!
 //! A write is never rejected here, because an earlier attempt may have been executed, which only
 //! its session can show. If the key table is full, the write is logged as `WriteIfKnown` instead.
+//!
+//! Every call except a barrier waits until the minimum entry version is in force.
 
 use raft_core::Raft;
 use replica::{ClusterChange, Plan, Rejection};
@@ -16,6 +18,7 @@ use crate::entry::{Action, Call, Entry, Outcome, Write};
 /// not allowed yet.
 pub(super) fn cluster_change(tables: &Tables, call: &Call) -> Option<ClusterChange> {
     match *call {
+        _ if !tables.has_minimum_entry_version() => None,
         Call::AddLearner(node) => Some(ClusterChange::AddLearner(node)),
         Call::Join { node, replaces } => Some(ClusterChange::Join { node, replaces }),
         // Promotion requires a session, which proves that the node has started and supports the
@@ -48,6 +51,7 @@ pub(super) fn plan(
     let is_member = |node: &NodeId| raft.members().is_some_and(|it| it.ids().contains(node));
     match call {
         Call::Barrier => Plan::Read,
+        _ if !tables.has_minimum_entry_version() => Plan::Wait,
         Call::Supports(node, version) => Plan::Write(Entry::Supports(*node, *version)),
         Call::Promote(node) | Call::Propose(Action::Address(node, _)) if !is_member(node) => {
             Plan::Answer(outcome(Err(Rejection::NotMember(*node))))
@@ -62,7 +66,9 @@ pub(super) fn plan(
             _ => Plan::Write(Entry::Stamped(now, action.clone())),
         },
         Call::Promote(node) if tables.stays_learner(*node) => Plan::Answer(Outcome::Done),
-        Call::StepDown(_) | Call::Digests(_) => Plan::Answer(Outcome::Done),
+        Call::StepDown(_) | Call::Digests(_) | Call::SupportsEntries { .. } => {
+            Plan::Answer(Outcome::Done)
+        }
         _ => Plan::Wait,
     }
 }

@@ -27,7 +27,7 @@ const COOLDOWN_FACTOR: u32 = 100;
 /// node is considered to be catching up.
 const BACKLOG_GAP: Duration = Duration::from_secs(10);
 
-/// The digest algorithm ID for `Service::digest`. Earlier releases ignore digests with this ID.
+/// The digest algorithm ID for `Service::digest`.
 const CUSTOM_DEFINITION: u32 = u32::MAX;
 
 type FromHash = fn(u64) -> Digest;

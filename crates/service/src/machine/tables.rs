@@ -34,7 +34,8 @@ use transport::{NodeId, Time};
 
 use super::keys::Keys;
 use crate::entry::{
-    ENTRY_VERSION_FIRST, Key, LEADER_ADMITS_KEYS, Open, Outcome, RETIRES_IDS, Write,
+    ENTRY_VERSION_FIRST, ENTRY_VERSION_MIN, Key, LEADER_ADMITS_KEYS, Open, Outcome, RETIRES_IDS,
+    Write,
 };
 use rows::{Changes, Row};
 
@@ -53,7 +54,7 @@ pub(crate) struct Tables {
     /// The last node ID that was allocated, or zero if there is none.
     #[serde(default, skip_serializing_if = "is_zero")]
     reserved: u32,
-    /// A build that supports only entry version 1 rejects this field.
+    /// Absent from the tables that were stored under entry version 1.
     #[serde(default = "first_entry_version", skip_serializing_if = "is_first_entry_version")]
     entry_version: u32,
     /// The nodes that opened their session as permanent learners.
@@ -250,7 +251,7 @@ impl Tables {
     /// The leader's decision on a write that it stamps with `now`.
     pub(super) fn admit(&self, write: &Write, now: Time) -> Admission {
         let is_full = |key: &Key| self.keys.is_full_at(now, key.table_bytes_max);
-        if self.entry_version >= LEADER_ADMITS_KEYS && write.key.as_ref().is_some_and(is_full) {
+        if write.key.as_ref().is_some_and(is_full) {
             Admission::TableFull
         } else {
             Admission::Unopposed
@@ -272,6 +273,10 @@ impl Tables {
 
     pub(crate) const fn entry_version(&self) -> u32 {
         self.entry_version
+    }
+
+    pub(super) const fn has_minimum_entry_version(&self) -> bool {
+        self.entry_version >= ENTRY_VERSION_MIN
     }
 
     /// The ID of a node's open session.
@@ -318,13 +323,6 @@ impl Tables {
     #[cfg(feature = "simulate")]
     pub(crate) fn keys(&self) -> impl Iterator<Item = &(Time, transport::Bytes)> {
         self.keys.expiries().iter()
-    }
-
-    /// The size of the key table, under entry version 1, in which each replica admits keys by its
-    /// own count.
-    #[cfg(feature = "simulate")]
-    pub(crate) fn deciding_key_bytes(&self) -> Option<u64> {
-        (self.entry_version < LEADER_ADMITS_KEYS).then(|| self.keys.bytes())
     }
 
     /// The outcomes in all sessions.

@@ -5,8 +5,8 @@ mod release;
 mod variants;
 
 use serde::{Deserialize, Serialize};
-use transport::NodeId;
 use transport::codec::{Bincode, Codec};
+use transport::{NodeId, Recover};
 
 use super::*;
 use crate::entry::{Key, Open, Write};
@@ -185,6 +185,32 @@ fn entry_version_2_follows_leader_key_admission() {
 }
 
 #[test]
+fn leader_plans_nothing_below_minimum_entry_version() {
+    let raft = Raft::recover(&raft_core::Config::new(NODE, [NODE]).unwrap(), Vec::new()).unwrap();
+    let write = Call::Propose(Action::Write(add(0, 1)));
+    for version in 1..=ENTRY_VERSION_MIN {
+        let mut log = Log::new();
+        log.apply(Action::EntryVersion(version));
+        let machine = &log.machine;
+        let is_below = version < ENTRY_VERSION_MIN;
+
+        assert_eq!(matches!(machine.plan(&write, Time::ZERO, &raft), Plan::Wait), is_below);
+        assert_eq!(machine.cluster_change(&Call::Remove(NODE)).is_none(), is_below);
+        let raise = Entry::Stamped(Time::ZERO, Action::EntryVersion(ENTRY_VERSION_MIN));
+        assert_eq!(machine.due().and_then(|now| machine.alarm(now)), is_below.then_some(raise));
+    }
+}
+
+#[test]
+fn id_reserved_under_entry_version_2_is_not_retired() {
+    let mut log = Log::new();
+    log.apply(Action::EntryVersion(2));
+    assert_eq!(log.apply(Action::Reserve(3)), Some(Outcome::Reply(vec![4, 0, 0, 0].into())));
+    log.apply(Action::EntryVersion(3));
+    assert!(!log.machine.is_retired(NodeId(4)));
+}
+
+#[test]
 fn halts_at_unsupported_entry_version() {
     let cause = "entry version 4 is in force, and this release of Concord supports 3";
     let halt = |index| Halt::Undecodable { index, cause: cause.to_owned() };
@@ -312,6 +338,7 @@ fn snapshot_with_unknown_field_is_rejected() {
 #[test]
 fn due_timer_fires_before_command() {
     let mut log = Log::new();
+    log.apply(Action::EntryVersion(ENTRY_VERSION_MIN));
     log.write(add(0, 1_000));
     assert_eq!(log.machine.due(), Some(Time::ZERO + TICK_INTERVAL));
 

@@ -11,8 +11,7 @@ impl<S: Replicated> Node<S> {
     ///
     /// # Errors
     ///
-    /// [`Reason::Invalid`](crate::Reason::Invalid) if `id` is not a running voter, or
-    /// [entry version](crate::docs::upgrades#upgrading-concord) 2 is not in force. The call can be
+    /// [`Reason::Invalid`](crate::Reason::Invalid) if `id` is not a running voter. The call can be
     /// repeated after any error.
     pub async fn transfer_leadership(&self, id: u32) -> Result<(), Error> {
         self.handle.submit(Operation::Transfer(NodeId(id))).await.map(drop)

@@ -13,7 +13,7 @@ use transport::environment::Change;
 use transport::{Bytes, NodeId, RequestId};
 
 use super::{Cx, Event, Server};
-use crate::entry::{Action, Call, HAS_CONTROLS};
+use crate::entry::{Action, Call};
 use crate::{Error, Reason};
 
 /// The request ID that the runtime uses to admit joining nodes, one at a time.
@@ -39,14 +39,6 @@ impl Server {
     pub(super) fn calls_to_remove(&self, node: NodeId) -> Vec<Call> {
         let barrier = (node != self.id()).then_some(Call::Barrier);
         [Call::Remove(node)].into_iter().chain(barrier).collect()
-    }
-
-    pub(super) fn calls_to_transfer(&self, node: NodeId) -> Calls {
-        if !self.has_controls() {
-            let why = "a transfer to a named node needs entry version 2, which is not in force";
-            return Err(Reason::Invalid(why.to_owned()));
-        }
-        Ok(vec![Call::Transfer(node)])
     }
 
     pub(super) fn calls_to_admit(&self, change: Change) -> Calls {
@@ -80,7 +72,7 @@ impl Server {
 
         // A repeated `Join` cannot undo a removal. If this node has seen the removal, the caller is
         // adding the ID again on purpose.
-        if self.has_controls() && !self.replica.was_removed(node) {
+        if !self.replica.was_removed(node) {
             calls.push(Call::Join { node, replaces });
         } else {
             // Add the replacement before removing the old node, so that the cluster never looks
@@ -90,11 +82,6 @@ impl Server {
         }
         calls.push(Call::Propose(Action::Address(node, address)));
         calls
-    }
-
-    /// Whether every member decodes the calls and entries of entry version 2.
-    pub(super) const fn has_controls(&self) -> bool {
-        self.machine().tables().entry_version() >= HAS_CONTROLS
     }
 
     /// Completes the step-down requests once the handover is over.

@@ -12,14 +12,13 @@
 //!
 //! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may
 //!   encode an equal state differently. All digests in a note use the same algorithm.
-//! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
 
 use replica::comparison::{Comparison, Comparisons};
 use replica::{Forward, Message, MessageOf};
 use transport::{Input, NodeId, Warning};
 
 use super::{Cx, Limits, Operation, Server, tasks};
-use crate::entry::{Action, COMPARES_REPLICAS, Call, Digests};
+use crate::entry::{Action, Call, Digests};
 use crate::machine::{Digest, StateMachine};
 use crate::{Reason, Verdict};
 
@@ -107,7 +106,7 @@ impl Server {
         for peer in actions.send_to {
             self.send_digests(peer, cx);
         }
-        if actions.compares && self.machine().tables().entry_version() >= COMPARES_REPLICAS {
+        if actions.compares {
             self.begin_internal(Call::Propose(Action::Compare), cx);
         }
         if actions.hands_over {

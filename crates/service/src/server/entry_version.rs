@@ -1,14 +1,16 @@
 //! Agreement on the entry version, between nodes that may run different releases of this crate.
 //!
-//! Until the next entry version is active, the log, snapshots and messages must contain nothing
-//! that an earlier release cannot decode. Nodes therefore report their support in *notes*:
-//! out-of-band messages that bypass the log. (The version agreement in `replica` is unsuitable,
-//! because its reports are log entries and carry only one version number.) A note is encoded as an
-//! `Open` with the sender's session ID, which earlier releases ignore.
+//! Every release that can connect supports [`ENTRY_VERSION_MIN`], so it needs no agreement: the
+//! machine's alarm proposes it at once, and the leader holds all other entries meanwhile.
+//!
+//! Until a later entry version is active, the log, snapshots and messages must contain nothing that
+//! the previous release cannot decode. Nodes therefore report their support in *notes*: out-of-band
+//! messages that bypass the log. (The version agreement in `replica` is unsuitable, because its
+//! reports are log entries and carry only one version number.)
 //!
 //! | node | when | action |
 //! |---|---|---|
-//! | a follower with a session, or a learner whose session needs the version | it learns of a leader, and then periodically | sends a note |
+//! | a follower with a session | it learns of a leader, and then periodically | sends a note |
 //! | the leader | periodically | sends a note to every member |
 //! | the leader | it has a recent note from the current session of every other member, and the raise is automatic or was requested | proposes `Action::EntryVersion`, with the newest version that all support |
 //! | every node | it applies that entry | uses the new version, and sends no further note |
@@ -29,7 +31,7 @@ use replica::{Forward, Message, MessageOf};
 use transport::{NodeId, Time};
 
 use super::{Cx, Server};
-use crate::entry::{Action, Call, Open};
+use crate::entry::{Call, ENTRY_VERSION_MIN};
 use crate::machine::StateMachine;
 
 const NOTE_INTERVAL: Duration = Duration::from_millis(250);
@@ -55,20 +57,6 @@ struct Note {
     received_at: Time,
 }
 
-impl Note {
-    const fn encode(node: NodeId, session: u64, version: u32) -> MessageOf<StateMachine> {
-        let open = Open { node, previous: session, version, address: String::new() };
-        Message::Forward(Forward::note(Call::Propose(Action::Open(open))))
-    }
-
-    /// Returns `None` for any other message.
-    fn decode(message: &MessageOf<StateMachine>, received_at: Time) -> Option<Self> {
-        let Message::Forward(forward) = message else { return None };
-        let Call::Propose(Action::Open(open)) = forward.noted()? else { return None };
-        Some(Self { session: open.previous, version: open.version, received_at })
-    }
-}
-
 impl Agreement {
     pub(super) fn deadline(&self) -> Option<Time> {
         if self.wakes_replica { Some(Time::ZERO) } else { self.next_note.map(|(_, due)| due) }
@@ -78,22 +66,21 @@ impl Agreement {
 impl Server {
     /// Whether this release supports an entry version that is not in force.
     pub(super) const fn has_new_entry_version(&self) -> bool {
-        self.machine().tables().entry_version() < self.settings.build.entry_versions.supported
+        self.machine().tables().entry_version() < self.settings.build.entry_version
     }
 
     pub(super) fn on_note(&mut self, from: NodeId, message: &MessageOf<StateMachine>, now: Time) {
-        if let Some(note) = Note::decode(message, now)
+        if let Message::Forward(forward) = message
+            && let Some(&Call::SupportsEntries { session, version }) = forward.noted()
             && self.replica.raft().members().is_some_and(|it| it.ids().contains(&from))
         {
-            self.agreement.notes.insert(from, note);
+            self.agreement.notes.insert(from, Note { session, version, received_at: now });
         }
     }
 
     /// Takes the next step of the agreement, at the end of each step.
     pub(super) fn agree_on_entry_version(&mut self, cx: &mut Cx<'_>) {
-        let previous = || self.machine().tables().session_of(self.id()).unwrap_or(0);
-        let session = self.session.or_else(|| self.settings.limits.stays_learner.then(previous));
-        let session = session.filter(|_| self.has_new_entry_version());
+        let session = self.session.filter(|_| self.has_new_entry_version());
         let mut proposal = None;
         match session.zip(self.replica.raft().leader()) {
             Some((session, leader)) if leader != self.id() => self.send_note(leader, session, cx),
@@ -129,10 +116,11 @@ impl Server {
         }
         self.agreement.next_note = Some((leader, cx.now() + NOTE_INTERVAL));
 
-        let version = self.settings.build.entry_versions.supported;
+        let version = self.settings.build.entry_version;
         let targets = if leader == self.id() { self.other_members() } else { vec![leader] };
         for target in targets {
-            cx.send_early(target, Note::encode(self.id(), session, version));
+            let note = Forward::note(Call::SupportsEntries { session, version });
+            cx.send_early(target, Message::Forward(note));
         }
     }
 
@@ -158,24 +146,23 @@ impl Server {
     /// The newest entry version that every member is known to support, unless it is in force.
     fn supported_by_all(&self, now: Time) -> Option<u32> {
         let others = self.other_members().into_iter().map(|node| self.supported_by(node, now));
-        let common = others.fold(self.settings.build.entry_versions.supported, u32::min);
+        let common = others.fold(self.settings.build.entry_version, u32::min);
         (common > self.machine().tables().entry_version()).then_some(common)
     }
 
     fn lacks_entry_version(&self, node: NodeId, now: Time) -> bool {
-        self.supported_by(node, now) < self.settings.build.entry_versions.supported
+        self.supported_by(node, now) < self.settings.build.entry_version
     }
 
     /// The newest entry version that another member is known to support.
     fn supported_by(&self, node: NodeId, now: Time) -> u32 {
         let tables = self.machine().tables();
+        let assumed = tables.entry_version().max(ENTRY_VERSION_MIN);
         let note = self.agreement.notes.get(&node).filter(|note| {
-            let is_current = tables.session_of(node).unwrap_or(0) == note.session;
-            note.version > tables.entry_version()
-                && is_current
-                && now <= note.received_at + NOTE_LIFETIME
+            let is_current = tables.session_of(node) == Some(note.session);
+            note.version > assumed && is_current && now <= note.received_at + NOTE_LIFETIME
         });
-        note.map_or(tables.entry_version(), |note| note.version)
+        note.map_or(assumed, |note| note.version)
     }
 
     fn other_members(&self) -> Vec<NodeId> {

@@ -31,7 +31,7 @@ use transport::{Bytes, Input, RequestId, Time, Token};
 
 use super::changes::ADMISSION;
 use super::{Cx, Event, Limits, Operation, Query, Request, Server};
-use crate::entry::{Action, Call, Key, LEADER_ADMITS_KEYS, Open, Outcome, Write};
+use crate::entry::{Action, Call, Key, Open, Outcome, Write};
 use crate::error::Halt;
 use crate::{Error, Reason};
 
@@ -132,7 +132,7 @@ impl Server {
             Operation::Add(node, address) => self.calls_to_add(node, address),
             Operation::Remove(node) => Ok(self.calls_to_remove(node)),
             Operation::Admit(change) => self.calls_to_admit(change),
-            Operation::Transfer(node) => self.calls_to_transfer(node),
+            Operation::Transfer(node) => Ok(vec![Call::Transfer(node)]),
             Operation::RaiseVersion => {
                 let upgrade = Action::Upgrade(self.settings.build.version);
                 Ok(vec![Call::Propose(upgrade)])
@@ -289,35 +289,42 @@ impl Server {
         true
     }
 
+    /// Whether writes wait, because a new cluster is about to reach the version of this build.
+    fn holds_writes(&self, now: Time) -> bool {
+        let tables = self.machine().tables();
+        now < self.writes_wait_until
+            && tables.version() < self.settings.build.version
+            && tables.is_supported(tables.version() + 1)
+    }
+
     fn attempt(&mut self, number: u64, cx: &mut Cx<'_>) {
         if self.tasks.get(&number).is_some_and(Task::is_upgrade) && self.hold_upgrade(number, cx) {
             return;
         }
 
         let is_member = self.replica.is_member();
-        let may_open_as_learner = self.has_controls() && self.replica.readiness().is_ready();
-        let keys_wait = self.has_new_entry_version()
-            && cx.now() < self.keys_wait_until
-            && self.machine().tables().entry_version() < LEADER_ADMITS_KEYS;
+        let holds_writes = self.holds_writes(cx.now());
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
 
         let mut is_possible = is_member;
         if matches!(task.call, Call::Propose(Action::OpenLearner(_))) {
-            is_possible &= may_open_as_learner;
+            // The session completes the addition of a permanent learner, so it must have caught up.
+            is_possible &= self.replica.readiness().is_ready();
         }
         if let Call::Propose(Action::Write(write)) = &mut task.call {
             if write.session == 0 {
                 write.session = self.session.unwrap_or(0);
             }
             write.ended_below = self.open_writes.first().copied().unwrap_or(0);
-            is_possible &= write.session != 0 && !(keys_wait && write.key.is_some());
+            is_possible &= write.session != 0;
             let (tables, required) = (self.replica.machine().tables(), write.required_version);
             if is_possible && required > tables.version() && tables.is_supported(required) {
                 let wait = version_wait(&self.settings.limits);
                 is_possible = *task.version_due.get_or_insert(cx.now() + wait) <= cx.now();
             }
+            is_possible &= !holds_writes;
         }
         if !is_possible {
             return self.pause(number, cx.now() + RETRY_DELAY);
@@ -357,7 +364,7 @@ impl Server {
             {
                 return self.pause(number, cx.now() + RETRY_DELAY);
             }
-            // This node is behind, or the call was passed on to a leader of an earlier release.
+            // This node is behind, or the call was passed on to a leader with an older build.
             Some(Outcome::Done) if task.is_upgrade() && has_new_version => {
                 return self.pause(number, cx.now() + RETRY_DELAY);
             }
@@ -411,11 +418,10 @@ impl Server {
                 _ => Err(Error::NotExecuted(Reason::Invalid(why))),
             },
             Some(Outcome::Opened(session)) => {
-                // Delay writes with a key briefly, until a new cluster has activated the newest
-                // entry version. For keys logged before that, each replica would decide by its own
-                // count whether the table is full, in every replay.
+                // A new cluster starts at version 1. A write that is logged before the version rises
+                // would keep the results of that version, including its bugs.
                 if matches!(task.call, Call::Propose(Action::Open(Open { previous: 0, .. }))) {
-                    self.keys_wait_until = cx.now() + version_wait(&self.settings.limits);
+                    self.writes_wait_until = cx.now() + version_wait(&self.settings.limits);
                 }
                 (self.session, self.resume_at) = (Some(session), Some(cx.now()));
                 Ok(Bytes::default())

@@ -120,8 +120,8 @@ impl<'a> Operator<'a> {
 
     fn change_build(&mut self, previous: Build, cx: &mut Cx<'_>) {
         let node = self.any_node(cx);
-        let can_roll_back = self.active_version <= previous.version
-            && self.entry_version <= previous.entry_versions.supported;
+        let can_roll_back =
+            self.active_version <= previous.version && self.entry_version <= previous.entry_version;
         if self.nodes[node.0 as usize].is_old {
             self.restart(node, false, cx);
         } else if !cx.is_healed() && can_roll_back && cx.choose(3) == 1 {
@@ -212,7 +212,7 @@ impl<'a> Operator<'a> {
         let current = self.scenario.current;
         self.changes.is_empty()
             && self.active_version == current.version
-            && self.entry_version == current.entry_versions.supported
+            && self.entry_version == current.entry_version
     }
 
     /// Checks the result of the nodes' own digest comparison.

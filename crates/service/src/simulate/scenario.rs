@@ -16,9 +16,6 @@
 //! also uses the operator's `controls`. One seed in five has a window of one request, unless its
 //! timeout is too short for that: see `overload`.
 //!
-//! A run with an upgrade starts at the newest entry version, as the upgrade guide requires. In
-//! other runs, the nodes negotiate the entry version first.
-//!
 //! In an ordinary run, 2 to 5 clients send up to 50 requests a second, for 2 to 6 s. It has a
 //! random subset of crashes, partitions, lost, repeated and delayed messages, slow steps, slow and
 //! failing disks, and clock faults. Some runs with faults use the write-ahead log of `runtime`, on
@@ -110,8 +107,8 @@ impl<'a> Scenario<'a> {
     pub(super) fn draw(
         seed: u64,
         options: Options,
-        mut current: Build,
-        mut previous: Option<Build>,
+        current: Build,
+        previous: Option<Build>,
         volumes: &'a [Arc<Volume>],
     ) -> Self {
         let profile = match seed % 11 {
@@ -121,12 +118,6 @@ impl<'a> Scenario<'a> {
         };
         let has_retries = seed & 1 == 1;
         let is_fault_free = seed == 0 || profile == Profile::Load;
-
-        // Both builds begin at the entry version that the previous one had reached.
-        if let Some(previous) = &mut previous {
-            previous.entry_versions.initial = previous.entry_versions.supported;
-            current.entry_versions.initial = previous.entry_versions.supported;
-        }
 
         let mut tape = Tape::seeded_stream(seed, STREAM);
         let mut random = Random(&mut tape);

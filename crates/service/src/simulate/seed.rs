@@ -40,7 +40,8 @@ impl<S: Simulated> Simulation<S> {
         generator: Generator<'_, S>,
     ) -> Result<Run<S>, Violation> {
         let inconclusive = |why: String| Violation::new(seed, "inconclusive", why);
-        let current = S::simulated_build();
+        let mut current = S::simulated_build();
+        current.build.entry_version = self.entry_version;
         let builds: Vec<_> = [&current].into_iter().chain(&self.previous).collect();
 
         let directory = matches!(current.build.kind, Kind::Disk(_)).then(tempfile::tempdir);

@@ -1,4 +1,4 @@
-//! Upgrades that fill the key table: with longer replies, and from an earlier entry version.
+//! Upgrades that fill the key table: with longer replies, and to the next entry version.
 
 use serde::{Deserialize, Serialize};
 
@@ -54,13 +54,6 @@ fn run<S: Simulated<Command = ()>>(simulation: &Simulation<S>) -> Result<Report,
     Ok(report)
 }
 
-/// An upgrade from `Old` on the release that supports only entry version 1.
-fn from_earlier_release<S: Service + Clone + Simulated<Contents = S>>() -> Simulation<S> {
-    let mut previous = Candidate::previous::<Old>();
-    previous.build.entry_versions.supported = 1;
-    Simulation { previous: Some(previous), ..Simulation::new() }
-}
-
 #[test]
 fn reply_can_grow_with_full_key_table() {
     let report = run(&Simulation::<New>::new().upgrade_from::<Old>()).unwrap();
@@ -69,12 +62,7 @@ fn reply_can_grow_with_full_key_table() {
 
 #[test]
 fn entry_version_upgrade_survives_faults() {
-    let report = run(&from_earlier_release::<Old>()).unwrap();
+    let next_release = Simulation::<Old> { entry_version: ENTRY_VERSION + 1, ..Simulation::new() };
+    let report = run(&next_release.upgrade_from::<Old>()).unwrap();
     assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
-}
-
-#[test]
-fn longer_reply_diverges_under_entry_version_1() {
-    let violation = run(&from_earlier_release::<New>()).unwrap_err();
-    assert!(violation.detail.contains("first difference: `key_bytes"), "{violation}");
 }

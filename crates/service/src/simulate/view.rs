@@ -135,9 +135,6 @@ struct Parts<S, R> {
     retired: Vec<transport::NodeId>,
     /// The idempotency keys, by expiry.
     keys: Vec<(transport::Time, transport::Bytes)>,
-    /// The size of the key table, under entry version 1, in which it determines whether a replica
-    /// applies a write.
-    key_bytes: Option<u64>,
 }
 
 impl<S: Simulated> View<S> {
@@ -169,7 +166,6 @@ impl<S: Simulated> View<S> {
                 entry_version: tables.entry_version(),
                 retired: tables.retired().iter().copied().collect(),
                 keys: tables.keys().cloned().collect(),
-                key_bytes: tables.deciding_key_bytes(),
             })
         })
     }
@@ -233,16 +229,7 @@ impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.viewed {
             None => f.write_str("Failed"),
-            Some(Ok(Parts {
-                counted,
-                replies,
-                time,
-                version,
-                entry_version,
-                retired,
-                keys,
-                key_bytes,
-            })) => f
+            Some(Ok(Parts { counted, replies, time, version, entry_version, retired, keys })) => f
                 .debug_struct("Replica")
                 .field("state", &counted.state)
                 .field("recent_replies", replies)
@@ -253,7 +240,6 @@ impl<S: Simulated> Debug for View<S> {
                 .field("entry_version", entry_version)
                 .field("retired", retired)
                 .field("keys", keys)
-                .field("key_bytes", key_bytes)
                 .finish(),
             Some(Err(cause)) => {
                 f.debug_struct("Replica").field("cannot_be_decoded", cause).finish()

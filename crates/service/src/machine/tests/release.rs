@@ -1,15 +1,13 @@
-//! Format compatibility: under entry version 1, this release writes the same bytes as release
-//! 91fbe0d5.
+//! Format compatibility: entries of version 1 replay with the results and the stored bytes of
+//! release 91fbe0d5.
 
 use raft_core::Position;
-use transport::Recover;
 
 use super::*;
 
-/// Plans and applies calls that fill the key table and let it expire. Returns a line for each entry
+/// Applies entries that fill the key table and let it expire. Returns a line for each entry
 /// with its outcome, the snapshot, and each row of a database.
 fn transcript() -> String {
-    let raft = Raft::recover(&raft_core::Config::new(NODE, [NODE]).unwrap(), Vec::new()).unwrap();
     let mut machine = machine(Build::of::<Sum>());
     let open = Open { node: NODE, previous: 0, version: 2, address: "a:1".into() };
     let writes = [keyed("a", 0), keyed("b", 1), keyed("c", 2), keyed("a", 3), add(4, 7)];
@@ -18,10 +16,7 @@ fn transcript() -> String {
 
     let mut lines = Vec::new();
     for (index, action) in (1..).zip(actions) {
-        let now = Time::from_millis(2_000 * index);
-        let Plan::Write(entry) = machine.plan(&Call::Propose(action), now, &raft) else {
-            panic!("entry {index} is not planned as a write");
-        };
+        let entry = Entry::Stamped(Time::from_millis(2_000 * index), action);
         let outcome = machine.apply(Index(index), &entry);
         lines.push(encoded(&(entry, outcome)));
     }

@@ -14,7 +14,8 @@ fn variants_keep_their_indexes() {
          Compare",
     );
     assert_variants::<Call>(
-        "Propose Supports Barrier AddLearner Promote Remove StepDown Join Transfer Digests",
+        "Propose Supports Barrier AddLearner Promote Remove StepDown Join Transfer Digests
+         SupportsEntries",
     );
     assert_variants::<Outcome>(
         "Done Reply Unencodable Version KeyTableFull SessionExpired Opened OtherSession Invalid
@@ -26,11 +27,12 @@ fn variants_keep_their_indexes() {
 #[test]
 fn later_variants_keep_their_fields() {
     let digests = Digests { definition: 1, version: 2, rows: vec!["a".into()] };
-    let calls: [(Call, &[u8]); 4] = [
+    let calls: [(Call, &[u8]); 5] = [
         (Call::Propose(Action::Reserve(5)), &[0, 6, 5]),
         (Call::Join { node: NodeId(3), replaces: Some(NodeId(2)) }, &[7, 3, 1, 2]),
         (Call::Transfer(NodeId(3)), &[8, 3]),
         (Call::Digests(digests), &[9, 1, 2, 1, 1, b'a']),
+        (Call::SupportsEntries { session: 5, version: 4 }, &[10, 5, 4]),
     ];
     for (call, bytes) in calls {
         assert_eq!(Bincode.decode(bytes), Ok(call));

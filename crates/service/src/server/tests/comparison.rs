@@ -108,21 +108,6 @@ fn builds_of_different_versions_are_not_compared() {
 }
 
 #[test]
-fn earlier_release_disables_comparisons() {
-    let test = Test::compared(|id| {
-        let mut settings = with_one::<Old>(id, false)(id);
-        if id == IDS[2] {
-            settings.build.entry_versions.supported = 1;
-        }
-        settings
-    });
-    let log = test.cluster.running(IDS[0]).unwrap().replica.raft().log();
-    let mut entries = log.batches().iter().flat_map(raft_core::Batch::entries);
-    assert!(!entries.any(|entry| matches!(entry, Entry::Stamped(_, Action::Compare))));
-    assert_eq!(test.verdicts(IDS[0]), [Unknown; 3]);
-}
-
-#[test]
 fn slow_comparison_delays_next_one() {
     let mut test = Test::led_by_first(with_one::<Old>(IDS[0], false));
     test.cluster.run_until(|it| it.running(IDS[0]).unwrap().is_scanning()).unwrap();

@@ -84,7 +84,6 @@ fn permanent_learner_serves_without_promotion() {
         settings
     });
 
-    // The entry version that the learner needs is not in force yet.
     let add = Operation::Add(SPARE, "n4:1".into());
     assert_eq!(test.call(IDS[0], add.clone()), Ok(0));
     assert_eq!(test.call(SPARE, increment(false)), Ok(1));
@@ -186,13 +185,6 @@ fn status_reports_lag_log_and_key_table() {
     assert_eq!((status.keys, status.key_bytes, status.problems), (0, 0, Vec::new()));
 }
 
-/// A node of the release that supports entry version 2.
-fn previous_release(id: NodeId) -> Settings {
-    let mut settings = on_request::<Old>(id);
-    settings.build.entry_versions.supported = 2;
-    settings
-}
-
 #[test]
 fn removed_joiner_stays_out_after_snapshots() {
     let compacting = |id| {
@@ -214,25 +206,21 @@ fn removed_joiner_stays_out_after_snapshots() {
     assert!(test.admit(&learn).unwrap_err().contains("was removed"));
 }
 
-#[test]
-fn reservation_of_previous_release_stays_open() {
-    let mut test = Test::led_by_first(previous_release);
-    assert_eq!(test.admit(&Change::Reserve("n4:1".into())), Ok(SPARE));
-    IDS.into_iter().chain([SPARE]).for_each(|node| test.restart::<Old>(node));
-    assert_eq!(test.status(IDS[0]).entry_version, 3);
-
-    test.admit(&Change::Learn(SPARE, "n4:1".into())).unwrap();
-    test.admit(&Change::Promote(SPARE, "n4:1".into())).unwrap();
+/// A node of a future release, which supports one more entry version.
+fn next_release<S: Service>(id: NodeId) -> Settings {
+    let mut settings = on_request::<S>(id);
+    settings.build.entry_version += 1;
+    settings
 }
 
 #[test]
 fn raise_version_reports_only_blocking_member() {
-    let upgrades: [fn(NodeId) -> Settings; 2] = [on_request::<Old>, on_request::<New>];
+    let upgrades: [fn(NodeId) -> Settings; 2] = [next_release::<Old>, next_release::<New>];
     let situations = [(IDS[0], false), (IDS[0], true), (IDS[1], false), (IDS[2], false)];
     for (upgraded, (leader, is_down)) in
         upgrades.into_iter().flat_map(|it| situations.map(|situation| (it, situation)))
     {
-        let mut test = Test::led_by_first(previous_release);
+        let mut test = Test::led_by_first(on_request::<Old>);
         IDS[..2].iter().for_each(|node| test.restart_with(upgraded(*node)));
         test.call(IDS[0], Operation::Transfer(leader)).unwrap();
         if is_down {
@@ -246,9 +234,9 @@ fn raise_version_reports_only_blocking_member() {
         let versions = |status: Status| (status.version, status.entry_version);
         test.restart_with(upgraded(IDS[2]));
         test.run(2 * SECOND);
-        assert_eq!(versions(test.status(IDS[1])), (1, 2), "the request has no later effect");
+        assert_eq!(versions(test.status(IDS[1])), (1, 3), "the request has no later effect");
 
         assert_eq!(test.call(IDS[1], Operation::RaiseVersion), Ok(0));
-        assert_eq!(versions(test.status(IDS[1])), (upgraded(IDS[1]).build.version, 3));
+        assert_eq!(versions(test.status(IDS[1])), (upgraded(IDS[1]).build.version, 4));
     }
 }

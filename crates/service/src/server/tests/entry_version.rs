@@ -1,8 +1,11 @@
-//! Tests of the entry version: agreement in a cluster with mixed releases, and admission of
-//! idempotency keys.
+//! Tests of the entry version: the minimum in a new cluster, agreement in a cluster with mixed
+//! releases, and admission of idempotency keys.
 
 use super::*;
-use crate::entry::ENTRY_VERSION;
+use crate::Verdict;
+use crate::entry::{ENTRY_VERSION, ENTRY_VERSION_MIN};
+
+const NEXT: u32 = ENTRY_VERSION + 1;
 
 /// The counter [`Old`], whose reply takes 40 bytes more in its encoding.
 #[derive(Default, Deserialize, Serialize)]
@@ -25,10 +28,10 @@ fn small_table<S: Service>(id: NodeId) -> Settings {
     settings
 }
 
-/// A node of the release that supports only entry version 1.
-fn earlier_release(id: NodeId) -> Settings {
+/// A node of a future release, which supports the entry version [`NEXT`].
+fn next_release(id: NodeId) -> Settings {
     let mut settings = small_table::<Old>(id);
-    settings.build.entry_versions.supported = 1;
+    settings.build.entry_version = NEXT;
     settings
 }
 
@@ -39,6 +42,17 @@ fn keyed(number: u8) -> Operation {
 impl Test {
     fn entry_versions(&self) -> [u32; 3] {
         IDS.map(|node| self.status(node).entry_version)
+    }
+
+    /// The actions in the log of a node.
+    fn actions(&self, node: NodeId) -> Vec<Action> {
+        let log = self.cluster.running(node).unwrap().replica.raft().log();
+        let entries = log.batches().iter().flat_map(raft_core::Batch::entries);
+        let actions = entries.filter_map(|entry| match entry {
+            Entry::Stamped(_, action) => Some(action.clone()),
+            _ => None,
+        });
+        actions.collect()
     }
 
     /// The number of writes that each node has applied.
@@ -97,33 +111,87 @@ fn full_table_frees_keys_while_idle() {
 }
 
 #[test]
-fn keyed_write_waits_for_newest_entry_version() {
-    let mut test = Test::starting::<Old>();
-    test.cluster.crash(IDS[2], 0).unwrap();
-    let write = test.begin(IDS[0], keyed(0));
-    test.run(SECOND);
-    assert!(test.status(IDS[0]).is_ready && test.result(write).is_none());
-    test.cluster.restart(IDS[2]).unwrap();
-    assert_eq!((test.finish(write), test.status(IDS[0]).entry_version), (Ok(1), ENTRY_VERSION));
+fn new_cluster_has_all_features_without_one_founder() {
+    let [first, second, absent] = IDS;
+    let mut test = Test::configured(|id| {
+        let mut settings = settings::<Old>(id);
+        settings.limits.stays_learner = id == SPARE;
+        settings.limits.comparison_interval = Some(SECOND);
+        settings
+    });
+    test.cluster.crash(absent, 0).unwrap();
+
+    assert_eq!(test.call(first, keyed(0)), Ok(1));
+    assert!(test.cluster.now() < Time::ZERO + SECOND, "the write waits only for the election");
+    assert_eq!(test.actions(first)[0], Action::EntryVersion(ENTRY_VERSION_MIN));
+
+    for leader in [second, first] {
+        assert_eq!(test.call(first, Operation::Transfer(leader)), Ok(0));
+        assert_eq!(test.status(first).leader, Some(leader.0));
+    }
+    assert_eq!(test.call(first, Operation::Add(SPARE, "n4:1".into())), Ok(0));
+    assert_eq!(test.call(SPARE, increment(false)), Ok(2));
+    assert!(!test.status(first).members[3].is_voter);
+
+    test.run(10 * SECOND);
+    let status = test.status(first);
+    assert_eq!((status.verdict, status.problems), (Verdict::Agrees, Vec::new()));
+
+    assert_eq!(test.call(first, Operation::Remove(absent)), Ok(0));
+    assert!(replica::Machine::is_retired(test.cluster.running(first).unwrap().machine(), absent));
 }
 
 #[test]
-fn mixed_releases_log_only_version_1_entries() {
+fn only_minimum_entry_version_needs_no_absent_member() {
+    let mut test = Test::configured(next_release);
+    test.cluster.crash(IDS[2], 0).unwrap();
+    test.run(3 * SECOND);
+    assert_eq!(test.status(IDS[0]).entry_version, ENTRY_VERSION_MIN);
+    test.restart_with(next_release(IDS[2]));
+    assert_eq!(test.entry_versions(), [NEXT; 3]);
+}
+
+#[test]
+fn new_cluster_holds_writes_for_version_of_its_build() {
+    for is_founder_late in [true, false] {
+        let mut test = Test::starting::<New>();
+        test.cluster.crash(IDS[2], 0).unwrap();
+        let write = test.begin(IDS[0], increment(false));
+        test.run(SECOND);
+        assert!(test.status(IDS[0]).is_ready && test.result(write).is_none());
+
+        // If the founder stays down, the wait ends without the version.
+        if is_founder_late {
+            test.cluster.restart(IDS[2]).unwrap();
+        }
+        assert_eq!(test.finish(write), Ok(1));
+        let actions = test.actions(IDS[0]);
+        let mut before = actions.iter().take_while(|it| !matches!(it, Action::Write(_)));
+        assert_eq!(before.any(|it| *it == Action::Upgrade(2)), is_founder_late);
+    }
+}
+
+#[test]
+fn new_cluster_with_older_member_holds_no_write() {
+    let mixed = |id| if id == IDS[2] { settings::<Old>(id) } else { settings::<New>(id) };
+    let mut test = Test::configured(mixed);
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(1));
+    assert!(test.cluster.now() < Time::ZERO + SECOND);
+}
+
+#[test]
+fn next_entry_version_waits_for_last_upgrade() {
     for last in IDS {
-        let mut test = Test::led_by_first(earlier_release);
+        let mut test = Test::led_by_first(small_table::<Old>);
         for node in IDS.into_iter().filter(|&node| node != last) {
-            test.restart_with(small_table::<Old>(node));
+            test.restart_with(next_release(node));
         }
         assert_eq!((test.fill_table(IDS[1]), test.counts()), (8, [8; 3]));
-        let log = test.cluster.running(last).unwrap().replica.raft().log();
-        for entry in log.batches().iter().flat_map(raft_core::Batch::entries) {
-            let Entry::Stamped(_, action) = entry else { panic!("{entry:?}") };
-            assert!(matches!(action, Action::Open(_) | Action::Write(_)), "{action:?}");
-        }
+        assert!(!test.actions(last).contains(&Action::EntryVersion(NEXT)));
 
-        test.restart_with(small_table::<Old>(last));
-        assert_eq!((test.entry_versions(), test.counts()), ([ENTRY_VERSION; 3], [8; 3]));
-        assert_eq!(test.fill_table(last), 8, "the keys of version 1 are still known");
+        test.restart_with(next_release(last));
+        assert_eq!((test.entry_versions(), test.counts()), ([NEXT; 3], [8; 3]));
+        assert_eq!(test.fill_table(last), 8, "the earlier keys are still known");
     }
 }
 
@@ -132,11 +200,11 @@ fn half_upgraded() -> Test {
     let mut test =
         Test::led_by_first(
             |id| {
-                if id == IDS[2] { earlier_release(id) } else { small_table::<Old>(id) }
+                if id == IDS[2] { small_table::<Old>(id) } else { next_release(id) }
             },
         );
     test.run(SECOND);
-    assert_eq!(test.entry_versions(), [1; 3]);
+    assert_eq!(test.entry_versions(), [ENTRY_VERSION; 3]);
     test
 }
 
@@ -144,11 +212,11 @@ fn half_upgraded() -> Test {
 fn rolled_back_node_blocks_entry_version() {
     let mut test = half_upgraded();
     // Node 2's last note is still recent when the last node is upgraded.
-    test.reboot(earlier_release(IDS[1]));
+    test.reboot(small_table::<Old>(IDS[1]));
     test.run(SECOND / 5);
     assert!(test.status(IDS[1]).is_ready);
-    test.restart_with(small_table::<Old>(IDS[2]));
-    assert_eq!(test.entry_versions(), [1; 3]);
+    test.restart_with(next_release(IDS[2]));
+    assert_eq!(test.entry_versions(), [ENTRY_VERSION; 3]);
 }
 
 #[test]
@@ -156,10 +224,10 @@ fn stopped_node_blocks_entry_version() {
     let mut test = half_upgraded();
     test.cluster.crash(IDS[1], usize::MAX).unwrap();
     test.run(2 * SECOND);
-    test.restart_with(small_table::<Old>(IDS[2]));
-    assert_eq!(test.status(IDS[0]).entry_version, 1);
-    test.restart_with(small_table::<Old>(IDS[1]));
-    assert_eq!(test.entry_versions(), [ENTRY_VERSION; 3]);
+    test.restart_with(next_release(IDS[2]));
+    assert_eq!(test.status(IDS[0]).entry_version, ENTRY_VERSION);
+    test.restart_with(next_release(IDS[1]));
+    assert_eq!(test.entry_versions(), [NEXT; 3]);
 }
 
 #[test]
@@ -167,9 +235,9 @@ fn learner_blocks_entry_version_until_removed() {
     let mut test = half_upgraded();
     test.cluster.crash(SPARE, 0).unwrap();
     test.call(IDS[0], Operation::Add(SPARE, "n4:1".into())).unwrap_err();
-    test.restart_with(small_table::<Old>(IDS[2]));
-    assert_eq!(test.entry_versions(), [1; 3]);
+    test.restart_with(next_release(IDS[2]));
+    assert_eq!(test.entry_versions(), [ENTRY_VERSION; 3]);
     test.call(IDS[0], Operation::Remove(SPARE)).unwrap();
     test.run(SECOND);
-    assert_eq!(test.entry_versions(), [ENTRY_VERSION; 3]);
+    assert_eq!(test.entry_versions(), [NEXT; 3]);
 }
