@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use raft_core::{Command, Index, Raft};
-use replica::{Config, Event, Machine, Plan, Replica, Request, Routed, VersionStep};
+use replica::{Config, Event, Machine, Message, Plan, Replica, Request, Routed, VersionStep};
 use transport::cluster::Cluster;
 use transport::environment::Managed;
 use transport::{Input, NodeId, RequestId, Time};
@@ -279,6 +279,22 @@ fn minimum_version_survives_leader_change() {
             assert_eq!(activated(cluster.process(id).unwrap().raft()), [2], "{id}");
         }
     }
+}
+
+#[test]
+fn follower_forwards_reads_below_minimum_version() {
+    let [leader, follower, _] = IDS;
+    let mut cluster = with_minimum(2);
+    cluster.wake(leader).unwrap();
+    while cluster.process(follower).unwrap().raft().leader().is_none() {
+        cluster.deliver(0).unwrap();
+    }
+
+    // The leader could confirm a local read before the entry of the version is committed.
+    cluster.request(follower, Request { id: RequestId(1), ask: Entry::ReadVersion }).unwrap();
+    assert!(cluster.wire.iter().any(|it| matches!(it.message, Message::Forward(_))));
+    cluster.run(Duration::from_secs(1)).unwrap();
+    assert_eq!(replies(cluster.events(follower)), [2]);
 }
 
 #[test]
