@@ -3,6 +3,7 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [`.github/CONTRIBUTING.md`]: # "A file of the repository"
 /// [`crates/redis-machine/docs/upgrades.md`]: # "A file of the repository"
 /// [`crates/service/docs/backup.md`]: # "A file of the repository"
 ///
