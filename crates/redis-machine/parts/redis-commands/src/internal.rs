@@ -5,10 +5,9 @@ pub use redis_types::hash;
 pub use crate::eviction::Memory;
 pub use crate::machine::statistics::{CallCount, TRACED_ARGUMENT_BYTES_MAX};
 pub use crate::machine::{
-    Client, DigestScan, EVENT_CHANNELS, LIMIT_NOTE, Layout, LocalNode, NEWEST, NOT_BEGUN,
-    OUT_OF_MEMORY, POSTPONED, READ_FROM, RECEIPTS_MAX, Ready, SETTINGS, Settings, TURN_MS, V4, V5,
-    VALID_MS, block_ms, glob_matches, needs_memory, unsigned,
+    Client, ClusterVersion, DigestScan, EVENT_CHANNELS, LIMIT_NOTE, Layout, LocalNode, NEWEST,
+    OLDEST_LIVE, OUT_OF_MEMORY, POSTPONED, READ_FROM, RECEIPTS_MAX, Ready, SETTINGS, Settings,
+    TURN_MS, VALID_MS, block_ms, glob_matches, needs_memory, unsigned,
 };
 pub use crate::member::AddressBook;
-pub use crate::phrases::{NOT_LOGGED, NOT_READING, is_error};
 pub use crate::reply::first_len;

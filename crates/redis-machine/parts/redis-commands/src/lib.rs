@@ -21,7 +21,5 @@ pub use member::Member;
 mod endpoint;
 pub use endpoint::Endpoint;
 
-mod phrases;
-
 mod reply;
 pub use reply::Replies;

@@ -16,6 +16,10 @@
 //! see `machine/keyspace/deadlines.rs`.
 //!
 //! Each entry frees a bounded number of expired keys, so that no entry takes long to apply.
+//!
+//! # Old entries
+//!
+//! An entry replays with the results of its cluster version. `history` lists the differences.
 
 mod bits;
 mod blocking;
@@ -26,6 +30,7 @@ mod dump;
 mod entry;
 mod glob;
 mod hash;
+mod history;
 mod hyperloglog;
 mod key_positions;
 mod key_table;
@@ -61,11 +66,12 @@ use raft_core::Index;
 use redis_types::{Error, WRONG_TYPE, hash};
 
 use crate::member::AddressBook;
-use crate::phrases::{NOT_LOGGED, NOT_READING};
 use crate::{Calls, Endpoint, Eviction, Replies};
 pub use command::Command;
 pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 pub use glob::matches as glob_matches;
+pub use history::{ClusterVersion, NEWEST, OLDEST_LIVE};
+use history::{V3, V4};
 use keyspace::Keyspace;
 pub use notifications::EVENT_CHANNELS;
 pub use notifications::Publication;
@@ -110,32 +116,12 @@ type Done = Result<(), Error>;
 /// The arguments of a command, its name first.
 type Args<'a> = &'a [&'a [u8]];
 
-/// Cluster version 3: hashes, sets and scripts, and corrected results of some commands.
-pub(crate) const V3: u32 = 3;
-
-/// Cluster version 4: streams, geospatial commands, HyperLogLog, and further corrected results.
-pub const V4: u32 = 4;
-
-/// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked
-/// clients are replicated.
-pub const V5: u32 = 5;
-
-/// Cluster version 6: Lua has the global `server`, as in Valkey.
-pub(crate) const V6: u32 = 6;
-
-/// Cluster version 7: a NaN in Lua has the same bytes on every processor, and the IDs of removed
-/// nodes are retired.
-pub(crate) const V7: u32 = 7;
-
-/// Cluster version 8: a key with a TTL is still present in the millisecond of its deadline.
-pub(crate) const V8: u32 = 8;
-
-/// The newest cluster version that this build knows.
-pub const NEWEST: u32 = V8;
-
 /// The error reply to a command that needs a later cluster version than the one in force.
-pub const NOT_BEGUN: Error =
-    "ERR unknown command: all members must run this release before it begins";
+const NOT_BEGUN: Error = "ERR unknown command: all members must run this release before it begins";
+/// The error reply to an unknown or malformed call in a log entry.
+const NOT_LOGGED: Error = "ERR not a command of the log";
+/// The error reply to a call in a read that is unknown, or that writes.
+const NOT_READING: Error = "ERR not a command that reads";
 /// A prefix of the error reply, to which the command name is appended.
 const WRONG_COUNT: Error = "ERR wrong number of arguments";
 const NOT_AN_INTEGER: Error = "ERR value is not an integer or out of range";
@@ -160,8 +146,8 @@ impl Machine {
     #[must_use]
     pub fn newest() -> Self {
         let mut machine = Self::default();
-        machine.members.rules = NEWEST;
-        machine.keys.set_rules(NEWEST);
+        machine.members.version = ClusterVersion::new(NEWEST);
+        machine.keys.set_version(machine.members.version);
         machine
     }
 
@@ -187,16 +173,16 @@ impl Machine {
         let before = self.keys.meter.used();
         for mut call in calls.iter() {
             let steps = self.keys.meter.used() - before;
-            if steps > entry::ENTRY_STEPS && self.cluster_version() >= V5 {
+            if steps > entry::ENTRY_STEPS && self.version().limits_each_command() {
                 replies.extend_from_slice(POSTPONED);
                 continue;
             }
             let mut out = Replies::new(replies, calls.protocol());
-            if call[0] == b"POSITION" && self.cluster_version() >= V3 {
+            if call[0] == b"POSITION" && self.version().reports_position() {
                 out.integer(self.applied.0 as i64);
                 continue;
             }
-            if call == [SETTINGS] && self.cluster_version() >= V5 {
+            if call == [SETTINGS] && self.version().has_settings() {
                 self.keys.settings.report(&mut out);
                 continue;
             }
@@ -230,7 +216,7 @@ impl Machine {
     /// Applies the removal of a member by the entry `index`.
     #[doc(hidden)]
     pub fn retire(&mut self, index: Index, node: transport::NodeId) {
-        if self.members.rules >= V7 {
+        if self.version().retires_node_ids() {
             self.members.retire(node);
             // The index and the revision advance, as with a snapshot of this entry.
             self.loaded(index);
@@ -247,7 +233,14 @@ impl Machine {
     #[must_use]
     #[inline]
     pub const fn cluster_version(&self) -> u32 {
-        self.members.rules
+        self.version().number()
+    }
+
+    /// Like [`cluster_version`](Self::cluster_version), with a predicate for each changed result.
+    #[doc(hidden)]
+    #[inline]
+    pub const fn version(&self) -> ClusterVersion {
+        self.members.version
     }
 
     /// Returns the random cluster ID, which the log sets together with the first version.
@@ -388,14 +381,13 @@ impl Machine {
 /// inside the log entry, so a script may pass its own buffers.
 fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     let Some(spec) = find_command(call[0]) else {
-        if call[0] == SETTINGS && keys.rules() >= V5 {
+        if call[0] == SETTINGS && keys.version().has_settings() {
             return keys.settings.execute(&call[1..], out);
         }
         return out.error(NOT_LOGGED);
     };
     let outcome = check(spec, call, keys).and_then(|()| {
-        // Earlier builds compare some names case-sensitively, and treat `ExpireAt` as `EXPIRE`.
-        if keys.rules() >= V3 {
+        if keys.version().ignores_case_of_names() {
             call[0] = spec.name.as_bytes();
         }
         keys.begin_command(spec, call)?;
@@ -414,14 +406,12 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     reply_if_error(outcome, call, out);
 }
 
-/// Checks the arity, and that the cluster version has the command. Until it does, every node
-/// rejects the command, as earlier releases do.
+/// Checks the arity, and that the cluster version has the command.
 const fn check(spec: &CommandSpec, call: Args<'_>, keys: &Keyspace) -> Done {
-    match () {
-        () if spec.cluster_version() > keys.rules() => Err(NOT_BEGUN),
-        () if !spec.takes(call.len()) => Err(WRONG_COUNT),
-        () => Ok(()),
+    if !keys.version().has_command(spec) {
+        return Err(NOT_BEGUN);
     }
+    if spec.takes(call.len()) { Ok(()) } else { Err(WRONG_COUNT) }
 }
 
 /// Writes the error reply, if any. A command writes its own reply only once it cannot fail.

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use transport::NodeId;
 
-use crate::machine::{V5, V7};
+use crate::machine::ClusterVersion;
 use crate::{Calls, CallsBuilder, Command, Endpoint};
 
 /// The maximum number of retired IDs stored. Once the list is full, lower IDs count as retired too.
@@ -46,7 +46,7 @@ pub struct AddressBook {
     /// A hash of all addresses, for cheap change detection. Zero if there are none.
     pub fingerprint: u64,
     /// The cluster version in force.
-    pub rules: u32,
+    pub(crate) version: ClusterVersion,
     /// The cluster ID; zero before the first cluster version.
     pub cluster: u64,
 }
@@ -82,23 +82,23 @@ impl AddressBook {
                 (id, client, peer)
             }
             [b"MEMBER", id, client, peer] => (parse(id)?, client, peer),
-            [b"RETIRED", id] if self.rules >= V7 => {
+            [b"RETIRED", id] if self.version.retires_node_ids() => {
                 return parse(id).inspect(|id| self.retire(NodeId(*id)));
             }
-            [b"KNOWS", _, rules] => return parse(rules),
-            [b"RULES", rules, random] => {
-                self.rules = self.rules.max(parse(rules)?);
+            [b"KNOWS", _, version] => return parse(version),
+            [b"RULES", version, random] => {
+                self.version = self.version.raised_to(parse(version)?);
                 if self.cluster == 0 {
                     self.cluster = parse(random)?;
                 }
-                return Some(self.rules);
+                return Some(self.version.number());
             }
             _ => return None,
         };
 
         let id = NodeId(id);
         let endpoint = Endpoint::new(id, str::from_utf8(client).ok()?, str::from_utf8(peer).ok()?)?;
-        if endpoint.member().is_none() && self.rules < V5 {
+        if endpoint.member().is_none() && !self.version.records_host_names() {
             return None;
         }
         self.members.insert(id, endpoint);
@@ -142,9 +142,10 @@ impl AddressBook {
         for endpoint in numeric {
             push_member(&mut builder, endpoint);
         }
-        if self.rules > 0 {
-            let (rules, cluster) = (self.rules.to_string(), self.cluster.to_string());
-            builder.push([&b"RULES"[..], rules.as_bytes(), cluster.as_bytes()]);
+        if self.version.has_cluster_id() {
+            let version = self.version.number().to_string();
+            let cluster = self.cluster.to_string();
+            builder.push([&b"RULES"[..], version.as_bytes(), cluster.as_bytes()]);
         }
         // Host names must follow the `RULES` call that enables them.
         for endpoint in named {
@@ -201,7 +202,8 @@ mod tests {
     /// Snapshots are stored and compared, so the order of the calls is fixed.
     #[test]
     fn snapshot_lists_host_names_after_cluster_version() {
-        let mut book = AddressBook { rules: V5, cluster: 9, ..AddressBook::default() };
+        let mut book =
+            AddressBook { version: ClusterVersion::new(5), cluster: 9, ..AddressBook::default() };
         book.apply(&[b"MEMBER", b"1", b"store:1", b"store:2"]);
         book.apply(&[b"MEMBER", b"2", b"10.0.0.2:1", b"10.0.0.2:2"]);
 
@@ -215,10 +217,11 @@ mod tests {
 
     #[test]
     fn host_names_require_cluster_version_5() {
-        let mut book = AddressBook { rules: V5 - 1, cluster: 9, ..AddressBook::default() };
+        let mut book =
+            AddressBook { version: ClusterVersion::new(4), cluster: 9, ..AddressBook::default() };
         let meet: [&[u8]; 4] = [b"MEET", b"Store-3:1", b"store-3:2", b"3"];
         assert_eq!(book.apply(&meet), None);
-        book.rules = V5;
+        book.version = ClusterVersion::new(5);
         assert_eq!([book.apply(&meet), book.apply(&meet)], [Some(4), Some(5)]);
         assert_eq!(book.apply(&[b"MEMBER", b"1", b"a b:1", b"a:2"]), None);
         let before = book.fingerprint;

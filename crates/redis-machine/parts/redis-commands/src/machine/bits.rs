@@ -3,7 +3,7 @@
 use super::keyspace::Keyspace;
 use super::notifications::classes::STRING;
 use super::table::{CommandSpec, ONE, REST, read, write};
-use super::{Args, Done, Error, SYNTAX, V3, V5, VALUE_BYTES_MAX, is_keyword, number};
+use super::{Args, Done, Error, SYNTAX, V3, VALUE_BYTES_MAX, is_keyword, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -235,9 +235,7 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.meter.copy(replaced)?;
     keys.meter.grow(len - replaced)?;
     let result = operator.apply(sources[0], &sources[1..], len);
-    if keys.rules() >= V5 {
-        // Move the buffer into the value. In older cluster versions, this would change the cost of
-        // a later script.
+    if keys.version().moves_bitop_result() {
         keys.put_text(args[2], b"", None);
         keys.change_text(args[2], |text| {
             *text = result;

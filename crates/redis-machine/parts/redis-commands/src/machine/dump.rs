@@ -17,7 +17,7 @@ use super::keyspace::Keyspace;
 use super::notifications::classes::GENERIC;
 use super::stream::Stream;
 use super::table::{CommandSpec, ONE, read as reader, write};
-use super::{Args, Done, Error, SYNTAX, V3, V4, is_keyword, number, stream, strings};
+use super::{Args, Done, Error, SYNTAX, V3, is_keyword, number, stream, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -226,12 +226,12 @@ enum Restored<'a> {
 
 impl<'a> Restored<'a> {
     fn read(content: &'a [u8], keys: &Keyspace) -> Option<Self> {
-        if keys.rules() >= V4 && stream::dump::RDB_TYPES.contains(content.first()?) {
+        if keys.version().restores_streams() && stream::dump::RDB_TYPES.contains(content.first()?) {
             let stream =
-                stream::dump::read(content, keys.wall_ahead_ms(), keys.rules(), &keys.meter)?;
+                stream::dump::read(content, keys.wall_ahead_ms(), keys.version(), &keys.meter)?;
             return Some(Self::Stream(Box::new(stream)));
         }
-        read::value(content, keys.rules(), &keys.meter).map(Self::Call)
+        read::value(content, keys.version(), &keys.meter).map(Self::Call)
     }
 }
 
@@ -248,7 +248,7 @@ fn add(keys: &mut Keyspace, key: &[u8], (name, arguments): &(&str, Vec<Cow<'_, [
 
 #[cfg(test)]
 mod tests {
-    use super::super::NEWEST;
+    use super::super::history::{ClusterVersion, NEWEST};
     use super::super::meter::Meter;
     use super::*;
 
@@ -256,7 +256,7 @@ mod tests {
         /// The checksum only detects accidental corruption, so the decoder must handle any input.
         fn arbitrary_bytes_decode_or_are_rejected(rdb_type: u8, bytes: Vec<u8>) -> bool {
             let content = [&[rdb_type % 21], &bytes[..]].concat();
-            read::value(&content, NEWEST, &Meter::default()).is_none_or(|(_, arguments)| !arguments.is_empty())
+            read::value(&content, ClusterVersion::new(NEWEST), &Meter::default()).is_none_or(|(_, arguments)| !arguments.is_empty())
         }
     }
 

@@ -7,10 +7,10 @@
 //! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get
 //!   the reply [`POSTPONED`], and the server sends them again.
 
+use super::Machine;
 use super::keyspace::{Evictor, Keyspace};
 use super::table::{CommandSpec, find_command};
 use super::transaction::{self, Transaction};
-use super::{Machine, V4, V5};
 use crate::{Calls, Replies};
 
 /// The work budget of an entry, about one or two seconds. The last command may overrun it.
@@ -41,29 +41,31 @@ impl Machine {
             let Some(mut call) = calls.next() else { break };
             let begin = replies.len();
             let mut out = Replies::new(replies, entry.protocol());
-            let rules = self.keys.rules();
+            let version = self.keys.version();
             match call[0] {
                 b"CLOCK" if self.set_clock(&call) => out.ok(),
                 b"MEET" | b"KNOWS" | b"RULES" => {
                     let outcome = self.members.apply(&call);
-                    self.keys.upgrade(self.members.rules);
+                    self.keys.upgrade(self.members.version);
                     match outcome {
                         Some(number) => out.integer(number.into()),
                         None => out.error("ERR not two addresses"),
                     }
                 }
-                b"MEMBER" if rules >= V5 => match self.members.apply(&call) {
+                b"MEMBER" if version.records_host_names() => match self.members.apply(&call) {
                     Some(_) => out.ok(),
                     None => out.error("ERR not two addresses"),
                 },
                 // These four calls are prefixes, and have no replies.
-                b"EVICT" if rules >= V4 => self.keys.evict(&call[1..]),
-                b"FULL" if rules >= V4 => {
+                b"EVICT" if version.has_eviction_prefixes() => self.keys.evict(&call[1..]),
+                b"FULL" if version.has_eviction_prefixes() => {
                     (admission.is_declared_full, self.keys.scripts.is_memory_full) = (true, true);
                 }
-                b"CANDIDATES" if rules >= V5 => admission.evictor.offer(&call[1..]),
-                b"LIMIT" if rules >= V5 => self.keys.settings.load(&call),
-                b"RETURN" if rules >= V5 => self.keys.return_elements(&call, &mut out),
+                b"CANDIDATES" if version.has_eviction_candidates() => {
+                    admission.evictor.offer(&call[1..]);
+                }
+                b"LIMIT" if version.has_settings() => self.keys.settings.load(&call),
+                b"RETURN" if version.has_receipts() => self.keys.return_elements(&call, &mut out),
                 b"LEAVE" => {
                     self.keys.leave(&call);
                     out.ok();
@@ -82,7 +84,9 @@ impl Machine {
                     let transaction = Transaction { exec: &call, queued };
                     transaction.execute(&mut self.keys, &mut admission, &mut out);
                 }
-                _ if rules < V5 => super::call(&mut self.keys, &mut call, &mut out),
+                _ if !version.limits_each_command() => {
+                    super::call(&mut self.keys, &mut call, &mut out);
+                }
                 _ if self.keys.scripts.spent > ENTRY_STEPS => replies.extend_from_slice(POSTPONED),
                 name => {
                     if admission.admits(&mut self.keys, name, &mut out) {

@@ -7,9 +7,7 @@ use super::meter::{SEARCH, VISIT};
 use super::notifications::classes::GENERIC;
 use super::scan::Scan;
 use super::table::{ALL, CommandSpec, NONE, ONE, SECOND, TWO, read, write};
-use super::{
-    Args, Done, Error, SYNTAX, V3, V4, V5, WRONG_COUNT, is_keyword, number, scan, strings,
-};
+use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is_keyword, number, scan, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -116,7 +114,7 @@ fn type_of(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn random_key(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let found = if keys.rules() >= V5 { keys.draw_key()? } else { keys.any() };
+    let found = if keys.version().meters_random_key() { keys.draw_key()? } else { keys.any() };
     keys.meter.optional(found.map(Entry::key), out)
 }
 
@@ -152,7 +150,8 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             // Redis shares small integers, and reports a fixed reference count for them.
             let number = entry.as_text().and_then(|text| number(text).ok());
             let is_shared = number.is_some_and(|number| (0..10_000).contains(&number));
-            out.integer(if is_shared && keys.rules() >= V4 { i32::MAX.into() } else { 1 });
+            let is_reported = is_shared && keys.version().reports_shared_integers();
+            out.integer(if is_reported { i32::MAX.into() } else { 1 });
         }
         // The revision increases with every change, so it can serve as a fencing token.
         () if is_keyword(subcommand, "REVISION") => out.integer(entry.revision() as i64),
@@ -229,7 +228,7 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
     let has = |word| options.iter().any(|option| is_keyword(option, word));
     let (is_new, is_old, is_later, is_earlier) = (has("NX"), has("XX"), has("GT"), has("LT"));
-    if keys.rules() >= V3 {
+    if keys.version().rejects_conflicting_expire_options() {
         if is_new && (is_old || is_later || is_earlier) {
             return Err("ERR NX and XX, GT or LT options at the same time are not compatible");
         }
@@ -308,8 +307,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.get(source).ok_or("ERR no such key")?;
     let only_new = is_keyword(args[0], "RENAMENX");
     let should_apply = !only_new || keys.get(target).is_none();
-    // Renaming a key to itself is a no-op, but counts as a change before cluster version 3.
-    if should_apply && (source != target || keys.rules() < V3) {
+    if should_apply && (source != target || !keys.version().ignores_writes_without_effect()) {
         // A string is stored with its key.
         keys.meter.copy(keys.text(source).ok().flatten().map_or(0, <[u8]>::len))?;
         keys.notify_replaced(target);
@@ -327,7 +325,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `FLUSHALL` and `FLUSHDB`.
 fn flush(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    if args.len() > 2 && keys.rules() >= V3 {
+    if args.len() > 2 && keys.version().rejects_extra_arguments() {
         return Err(SYNTAX);
     }
     if let Some(option) = args.get(1)

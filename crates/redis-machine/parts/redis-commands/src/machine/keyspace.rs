@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use transport::Bytes;
 
 use super::buckets::{Bucket, Entry, Value};
+use super::history::ClusterVersion;
 use super::key_table::{BUCKETS, KeyTable};
 use super::meter::Meter;
 use super::notifications::{Listening, Touched};
@@ -29,7 +30,7 @@ use super::settings::Settings;
 use super::statistics::Statistics;
 use super::values::{Elements, Typed};
 use super::waits::Waits;
-use super::{Done, Error, V3, V5, WRONG_TYPE};
+use super::{Done, Error, WRONG_TYPE};
 pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Evictor;
 use undo::Undo;
@@ -49,7 +50,7 @@ pub(super) struct Keyspace {
     /// The command being applied. New entries point into its bytes.
     command: Bytes,
     /// The cluster version in force.
-    rules: u32,
+    version: ClusterVersion,
     removals: Removals,
     draws: Draws,
     pub(super) listening: Listening,
@@ -83,7 +84,7 @@ impl PartialEq for Keyspace {
     fn eq(&self, other: &Self) -> bool {
         let rest = |keys: &Self| {
             let times = (keys.now_ms, keys.wall_ahead_ms);
-            (keys.len, times, keys.revision, keys.rules)
+            (keys.len, times, keys.revision, keys.version)
         };
         rest(self) == rest(other)
             && self.removals == other.removals
@@ -200,12 +201,12 @@ impl Keyspace {
     }
 
     /// The cluster version in force, which selects between old and corrected command behavior.
-    pub(super) const fn rules(&self) -> u32 {
-        self.rules
+    pub(super) const fn version(&self) -> ClusterVersion {
+        self.version
     }
 
-    pub(super) const fn set_rules(&mut self, rules: u32) {
-        self.rules = rules;
+    pub(super) const fn set_version(&mut self, version: ClusterVersion) {
+        self.version = version;
     }
 
     /// Returns a random number below `end`. It is derived from the log entry and a counter, so all
@@ -274,7 +275,7 @@ impl Keyspace {
         let entry = self.buckets[index].get(key);
         match entry.map(|entry| (self.is_live(entry), entry.revision() as i64)) {
             Some((true, revision)) => revision,
-            _ if self.rules < V3 => 0,
+            _ if !self.version.tracks_removals() => 0,
             // The result must not depend on whether an expired key has been freed yet.
             expired => -expired.map_or(0, |entry| entry.1).max(self.removals.latest(index) as i64),
         }
@@ -372,7 +373,7 @@ impl Keyspace {
 
         // Check the type first: an undo record would share a string, and its next change would then
         // make an unmetered copy.
-        if self.rules >= V5 {
+        if self.version.has_exact_rollback() {
             self.value::<T>(key)?;
         }
         self.save(key);
@@ -420,7 +421,7 @@ impl Keyspace {
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<Entry> {
         self.save(key);
         let entry = self.replace(key, None)?;
-        if self.rules >= V3 {
+        if self.version.tracks_removals() {
             self.removals.note(bucket(key), entry.revision());
         }
         if !self.is_live(&entry) {
@@ -471,7 +472,7 @@ impl Keyspace {
 
     pub(super) fn clear(&mut self) {
         let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
-        if self.rules >= V3 {
+        if self.version.tracks_removals() {
             for (index, _) in self.buckets.occupied(0) {
                 self.removals.note(index, self.revision);
             }
@@ -500,13 +501,12 @@ impl Keyspace {
         key: &[u8],
         change: impl FnOnce(&mut Entry) -> (Result<R, Error>, bool),
     ) -> Result<R, Error> {
-        let (revision, rules) = (self.revision, self.rules);
+        let (revision, version) = (self.revision, self.version);
         let mut is_changed = false;
         let result = self.with(key, |entry| {
             let result;
             (result, is_changed) = change(entry);
-            // Earlier builds count an attempt as a change.
-            if is_changed || rules < V3 {
+            if is_changed || !version.ignores_writes_without_effect() {
                 entry.set_revision(revision);
             }
             result

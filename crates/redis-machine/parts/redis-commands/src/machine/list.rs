@@ -251,7 +251,7 @@ fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `LPOP` and `RPOP`, with or without a count.
 fn pop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    if args.len() > 3 && keys.rules() >= V3 {
+    if args.len() > 3 && keys.version().rejects_extra_arguments() {
         return Err(WRONG_COUNT);
     }
     let count = args.get(2).map(|count| parse_non_negative(count)).transpose()?;
@@ -370,8 +370,8 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     keys.meter.bulk(element, out)?;
     let element = element.to_vec();
 
-    // Rotating a one-element list keeps the key and its deadline. Earlier builds recreated the key.
-    let is_rotated = args[1] == args[2] && keys.rules() >= V3;
+    // Rotating a one-element list keeps the key and its deadline.
+    let is_rotated = args[1] == args[2] && keys.version().keeps_rotated_list();
     keys.change_value(args[1], |list: &mut List| {
         list.remove_ends(from_left, 1);
         if is_rotated {

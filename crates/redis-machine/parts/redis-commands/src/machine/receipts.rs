@@ -16,8 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::keyspace::Keyspace;
 use super::waits::{self, Client, unsigned};
-use super::{Args, V5, hash};
-use crate::phrases::NOT_LOGGED;
+use super::{Args, NOT_LOGGED, hash};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies, find_command};
 
 /// How long a receipt is valid: long enough for a slow command to block first the leader and then a
@@ -115,7 +114,7 @@ impl Keyspace {
     /// The receipt for a command that is about to pop from this key.
     pub(super) fn draft_receipt(&self, client: Client, name: &[u8], key: &[u8]) -> Option<Receipt> {
         let is_pop = find_command(name).is_some_and(|spec| POPS.contains(&spec.name));
-        let deadline = self.deadline(key).filter(|_| is_pop && self.rules() >= V5)?;
+        let deadline = self.deadline(key).filter(|_| is_pop && self.version().has_receipts())?;
         Some(Receipt { client, key_hash: hash(key), time_ms: self.now_ms(), deadline })
     }
 

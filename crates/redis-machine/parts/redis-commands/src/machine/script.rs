@@ -22,11 +22,10 @@ mod store;
 
 use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
+use super::history::ClusterVersion;
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{
-    Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is_keyword, non_negative, number,
-};
+use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, is_keyword, non_negative, number};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -75,27 +74,15 @@ fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-const fn dialect(version: u32) -> Dialect {
-    if version >= V5 { Dialect::Current } else { Dialect::Legacy }
-}
-
-/// The number of compiled variants of a source: see [`variant`].
-const VARIANTS: usize = 4;
-
-/// The compiled variant for a cluster version. Versions with the same variant can share a chunk.
-const fn variant(version: u32) -> usize {
-    match version {
-        ..V5 => 0,
-        V5 => 1,
-        V6 => 2,
-        V7.. => 3,
-    }
+const fn dialect(version: ClusterVersion) -> Dialect {
+    if version.has_current_lua() { Dialect::Current } else { Dialect::Legacy }
 }
 
 /// Compiles a script or a library as this cluster version does.
-fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String> {
+fn compile_chunk(name: &str, text: &[u8], version: ClusterVersion) -> Result<Chunk, String> {
     let chunk = Chunk::compile(name, text, dialect(version))?;
-    Ok(chunk.with_alias((version >= V6).then_some("server")).with_canonical_nan(version >= V7))
+    let alias = version.has_server_global().then_some("server");
+    Ok(chunk.with_alias(alias).with_canonical_nan(version.has_canonical_nan()))
 }
 
 /// Splits the keys of a script from its other arguments.
@@ -121,7 +108,7 @@ fn load(
 
 /// Rejects a script up front if its flags declare writes that are currently not allowed.
 fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
-    if keys.rules() < V5 || !flags.is_declared || flags.is_read_only {
+    if !keys.version().admits_scripts_by_flags() || !flags.is_declared || flags.is_read_only {
         return Ok(());
     }
     if keys.scripts.is_memory_full && !flags.allows_oom {
@@ -226,12 +213,13 @@ impl super::Machine {
         let (keys, [name, script, ..]) = (&self.keys, call) else {
             return false;
         };
-        let of_text = |text: &[u8]| Flags::of_script(text, keys.rules()).ok();
+        let of_text = |text: &[u8]| Flags::of_script(text, keys.version()).ok();
         let flags = match () {
             () if is_keyword(name, "EVAL") => of_text(script),
-            () if is_keyword(name, "FCALL") => {
-                keys.functions.find(script, keys.rules()).map(|(_, it)| Flags::declared(&it.flags))
-            }
+            () if is_keyword(name, "FCALL") => keys
+                .functions
+                .find(script, keys.version())
+                .map(|(_, it)| Flags::declared(&it.flags)),
             () => keys.scripts.text(script).and_then(of_text),
         };
         flags.is_some_and(|flags| flags.is_read_only)

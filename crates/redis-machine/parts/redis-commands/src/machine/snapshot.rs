@@ -31,7 +31,7 @@ use super::keyspace::{Deadline, WALL};
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
-use super::{Command, Machine, V3, V5, number};
+use super::{Command, Machine, number};
 use crate::{Calls, CallsBuilder};
 pub use digest::{Digest, DigestScan};
 
@@ -124,10 +124,10 @@ impl Machine {
             index: self.applied,
             members: self.members.calls(self.keys.wall_ahead_ms()),
             wall_ahead_ms: self.keys.wall_ahead_ms(),
-            removals: (self.keys.rules() >= V3).then(|| {
+            removals: self.keys.version().tracks_removals().then(|| {
                 let mut builder = CallsBuilder::default();
                 builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
-                if self.keys.rules() >= V5 {
+                if self.keys.version().has_settings() {
                     self.keys.settings.write(&mut builder);
                 }
                 builder.finish(2)
@@ -136,7 +136,7 @@ impl Machine {
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
             libraries: self.keys.functions.all(),
-            can_split: self.keys.rules() >= V5,
+            can_split: self.keys.version().splits_snapshot_commands(),
             pieces: Vec::new(),
             exceeded_limit_bytes: (1..self.weight_bytes())
                 .contains(&limit_bytes)
@@ -148,7 +148,7 @@ impl Machine {
     pub fn load(&mut self, command: &Command) {
         self.keys.set_now_ms(command.time_ms);
         self.members.hear(command);
-        self.keys.set_rules(self.members.rules);
+        self.keys.set_version(self.members.version);
         self.keys.read_from(command.calls.bytes());
         for call in command.calls.iter() {
             if let [b"PIECE", is_last, bytes] = &call[..] {

@@ -11,7 +11,7 @@ use super::notifications::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is_keyword, non_negative, number};
+use super::{Args, Done, Error, SYNTAX, V3, is_keyword, non_negative, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -87,7 +87,7 @@ impl<'a> SortOptions<'a> {
             if self.is_alpha {
                 let weighted = elements.drain(..).map(|item| Ok((by(&item)?, item)));
                 let mut weighted: Vec<_> = weighted.collect::<Result<_, Error>>()?;
-                let is_binary = self.target.is_some() || keys.rules() < V4;
+                let is_binary = self.target.is_some() || !keys.version().ends_sort_keys_at_nul();
                 weighted.sort_by(|a, b| {
                     self.directed(sort_key(&a.0, is_binary).cmp(&sort_key(&b.0, is_binary)))
                 });
@@ -183,7 +183,7 @@ fn sorted<'a>(
         elements.iter().try_for_each(|element| charge_sorting(len, element.len(), &keys.meter))?;
         elements.sort();
     }
-    let is_in_script = keys.scripts.is_running && keys.rules() >= V5;
+    let is_in_script = keys.scripts.is_running && keys.version().sorts_sets_in_scripts();
     if is_set && is_in_script && order.keeps_order() {
         SortOptions { by: None, is_alpha: true, ..order.clone() }.apply(keys, &mut elements)?;
     } else {

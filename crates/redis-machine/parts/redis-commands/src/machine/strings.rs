@@ -7,7 +7,7 @@ use super::meter::Meter;
 use super::notifications::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
 use super::{
-    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is_keyword,
+    Args, Done, Error, SYNTAX, TOO_LONG, V3, VALUE_BYTES_MAX, WRONG_COUNT, is_keyword,
     non_negative, number,
 };
 use crate::Replies;
@@ -156,7 +156,8 @@ impl<'a> Expiry<'a> {
         keys: &Keyspace,
     ) -> Result<(), Error> {
         let next = Self::new(option, amount.ok_or(SYNTAX)?);
-        let is_allowed = self.unit.is_none() || self.unit == next.unit && keys.rules() >= V3;
+        let is_allowed = self.unit.is_none()
+            || self.unit == next.unit && keys.version().accepts_repeated_expiry_options();
         if next.unit.is_none() || !is_allowed {
             return Err(SYNTAX);
         }
@@ -189,12 +190,14 @@ pub(super) fn deadline(
 ) -> Result<u64, Error> {
     let (amount, origin) =
         (amount.checked_mul(scale).ok_or(INVALID_EXPIRY)?, origin(is_relative, keys));
-    if !is_relative && keys.rules() >= V5 {
+    if !is_relative && keys.version().has_wall_deadlines() {
         return Ok(wall_deadline(amount));
     }
     let deadline = match amount.checked_add(origin) {
         // The largest Unix times can overflow when converted to log time.
-        None if !is_relative && keys.rules() >= V3 => amount.saturating_add(origin),
+        None if !is_relative && keys.version().accepts_largest_unix_times() => {
+            amount.saturating_add(origin)
+        }
         deadline => deadline.ok_or(INVALID_EXPIRY)?,
     };
     Ok(u64::try_from(deadline).unwrap_or(0))
@@ -245,7 +248,7 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             expiry.take(option, options.next(), keys)?;
         }
     }
-    if persists && args.len() > 3 && keys.rules() < V3 {
+    if persists && args.len() > 3 && !keys.version().accepts_repeated_expiry_options() {
         return Err(SYNTAX);
     }
 
@@ -255,12 +258,14 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     };
     let deadline = expiry.deadline(keys)?;
     keys.meter.bulk(text, out)?;
-    if keys.rules() >= V5 && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
+    if keys.version().deletes_at_past_getex_deadline()
+        && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
     {
         keys.delete(args[1]);
         return Ok(());
     }
-    let had_deadline = keys.rules() < V3 || keys.deadline(args[1]).flatten().is_some();
+    let had_deadline = !keys.version().ignores_writes_without_effect()
+        || keys.deadline(args[1]).flatten().is_some();
     if persists && had_deadline || deadline.is_some() {
         keys.set_deadline(args[1], deadline);
         keys.notify(GENERIC, if persists { "persist" } else { "expire" }, args[1]);
@@ -331,7 +336,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
 fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let amount = args.get(2).map_or(Ok(1), |amount| number(amount))?;
     let is_negative = args[0].get(..4).is_some_and(|name| is_keyword(name, "DECR"));
-    if is_negative && amount == i64::MIN && keys.rules() >= V3 {
+    if is_negative && amount == i64::MIN && keys.version().rejects_smallest_decrement() {
         return Err("ERR decrement would overflow");
     }
     let old = keys.text(args[1])?.map_or(Ok(0), number)?;
@@ -349,12 +354,12 @@ fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn incrbyfloat(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let old = keys.text(args[1])?;
     charge_floats(old, args[2], &keys.meter)?;
-    let sum = if keys.rules() < V3 {
-        early_float_sum(old, args[2])?
-    } else {
+    let sum = if keys.version().has_precise_float_increments() {
         let old = old.map_or(Ok(Some(Float::default())), float)?;
         let sum = float(args[2])?.zip(old).and_then(|(amount, old)| old.plus(amount));
         sum.ok_or(NOT_FINITE)?.to_string()
+    } else {
+        early_float_sum(old, args[2])?
     };
     out.bulk(sum.as_bytes());
     keys.change_text(args[1], |text| {

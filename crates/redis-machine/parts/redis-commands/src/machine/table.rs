@@ -2,6 +2,7 @@
 
 mod lookups;
 
+use super::history::ClusterVersion;
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, SEARCH};
 use super::{
@@ -29,7 +30,7 @@ pub struct CommandSpec {
     /// index counts from the end.
     pub keys: (i8, i8, i8),
     pub(super) run: Run,
-    rules: u32,
+    version: ClusterVersion,
     grows: bool,
     /// The fixed cost per argument, in addition to the cost of its bytes.
     argument_steps: u64,
@@ -97,7 +98,7 @@ impl CommandSpec {
     /// ```
     #[must_use]
     pub const fn cluster_version(&self) -> u32 {
-        self.rules
+        self.version.number()
     }
 
     /// Returns `true` if the command can need more memory, and is therefore rejected when memory is
@@ -204,7 +205,7 @@ pub(super) const fn local(name: &'static str, arity: i8, keys: (i8, i8, i8)) -> 
         arity,
         keys,
         run: Run::Connection,
-        rules: 0,
+        version: ClusterVersion::new(0),
         grows: false,
         argument_steps: SEARCH,
     }
@@ -242,8 +243,8 @@ pub(super) const BUT_LAST: (i8, i8, i8) = (1, -2, 1);
 
 impl CommandSpec {
     /// Sets the cluster version that introduced the command.
-    pub(super) const fn since(self, rules: u32) -> Self {
-        Self { rules, ..self }
+    pub(super) const fn since(self, version: ClusterVersion) -> Self {
+        Self { version, ..self }
     }
 
     /// Marks a command that can need more memory.

@@ -14,7 +14,7 @@
 use super::entry::{Admission, OUT_OF_MEMORY, call_metered};
 use super::keyspace::Keyspace;
 use super::table::find_command;
-use super::{Args, V5, call, non_negative, number};
+use super::{Args, call, non_negative, number};
 use crate::Replies;
 
 /// The step limit of a transaction that runs scripts, as a multiple of one script's budget.
@@ -43,7 +43,7 @@ impl Transaction<'_> {
         out: &mut Replies<'_>,
     ) {
         let (mut grows, mut runs_scripts, mut loads_scripts) = (false, false, false);
-        if keys.rules() >= V5 {
+        if keys.version().has_atomic_transactions() {
             for spec in self.queued.iter().filter_map(|call| find_command(call[0])) {
                 grows |= spec.grows();
                 runs_scripts |= spec.runs_scripts();

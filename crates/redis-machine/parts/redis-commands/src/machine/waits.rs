@@ -31,8 +31,7 @@ use transport::Bytes;
 
 use super::keyspace::Keyspace;
 use super::values::Typed;
-use super::{Args, Error, Machine, Ready, stream};
-use crate::phrases::NOT_LOGGED;
+use super::{Args, Error, Machine, NOT_LOGGED, Ready, stream};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies};
 use demand::{Demand, demands};
 

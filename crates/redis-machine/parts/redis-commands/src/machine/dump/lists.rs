@@ -197,9 +197,12 @@ pub(super) fn unpack(mut packed: &[u8], len: usize) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::super::{NEWEST, V3, V4, VALUE_BYTES_MAX};
+    use super::super::super::VALUE_BYTES_MAX;
+    use super::super::super::history::{self, ClusterVersion, V3, V4};
     use super::super::{STRING, read, write_len, write_text};
     use super::*;
+
+    const NEWEST: ClusterVersion = ClusterVersion::new(history::NEWEST);
 
     /// A string of the byte `x`, compressed by a factor of 88.
     fn compressed(runs: usize) -> Vec<u8> {
@@ -230,7 +233,8 @@ mod tests {
             let mut content = vec![18, 1, 2];
             write_text(&list.finish(), &mut content);
             let meter = Meter::default();
-            let len_at = |rules| read::value(&content, rules, &meter).map(|value| value.1.len());
+            let len_at =
+                |version| read::value(&content, version, &meter).map(|value| value.1.len());
             let is_boundary = matches!(len, 16_378 | 2_097_146);
             assert_eq!(len_at(V4), Some(2), "{len}");
             assert_eq!(len_at(V3).is_none(), is_boundary, "{len}");

@@ -15,8 +15,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::super::history::ClusterVersion;
 use super::super::meter::{Meter, SEARCH};
-use super::super::{V4, V5, VALUE_BYTES_MAX, saturated};
+use super::super::{VALUE_BYTES_MAX, saturated};
 use super::lists::{self, ELEMENT};
 use super::ziplist::ziplist;
 
@@ -32,12 +33,12 @@ pub(in super::super) type Text<'a> = Cow<'a, [u8]>;
 /// `None` if the bytes are invalid at this cluster version, or the meter is exhausted.
 pub(super) fn value<'a>(
     content: &'a [u8],
-    rules: u32,
+    version: ClusterVersion,
     meter: &Meter,
 ) -> Option<(&'static str, Vec<Text<'a>>)> {
     let (&rdb_type, rest) = content.split_first()?;
     let mut reader = Reader::new(rest, meter);
-    let is_exact = rules >= V4;
+    let is_exact = version.reads_padded_listpacks();
     let (name, mut arguments) = match rdb_type {
         0 => ("SET", vec![reader.text()?]),
         1 => ("RPUSH", reader.texts(1)?),
@@ -49,7 +50,7 @@ pub(super) fn value<'a>(
         17 => ("ZADD", swapped(lists::listpack(&reader.text()?, is_exact, meter)?)),
         18 => ("RPUSH", reader.nodes(is_exact)?),
         20 => ("SADD", lists::listpack(&reader.text()?, is_exact, meter)?),
-        _ if rules < V5 => return None,
+        _ if !version.restores_ziplists() => return None,
         10 => ("RPUSH", ziplist(&reader.text()?, meter)?),
         12 => ("ZADD", swapped(ziplist(&reader.text()?, meter)?)),
         13 => ("HSET", ziplist(&reader.text()?, meter)?),
@@ -60,7 +61,7 @@ pub(super) fn value<'a>(
     if !reader.rest.is_empty() || arguments.is_empty() || arguments.len() % width != 0 {
         return None;
     }
-    if rules >= V5 {
+    if version.validates_restored_values() {
         validate(name, &mut arguments, meter)?;
     }
     Some((name, arguments))

@@ -12,8 +12,7 @@
 //! before `CLOCK` sets the wall clock back, or version 8 begins, the keys that this would revive are
 //! removed.
 
-use super::{Entry, Keyspace};
-use crate::machine::V8;
+use super::{ClusterVersion, Entry, Keyspace};
 
 /// A time in milliseconds, with the deadline's kind in the highest bit. Use [`Keyspace::due_ms`] to
 /// compare two deadlines.
@@ -49,7 +48,7 @@ impl Keyspace {
 
     /// How long a key outlasts a monotonic deadline.
     fn rounding_ms(&self) -> u64 {
-        u64::from(self.rules >= V8)
+        u64::from(self.version.includes_deadline())
     }
 
     pub(in crate::machine) fn is_live(&self, entry: &Entry) -> bool {
@@ -90,8 +89,8 @@ impl Keyspace {
     }
 
     /// Applies the cluster version of a log entry.
-    pub(in crate::machine) fn upgrade(&mut self, version: u32) {
-        if self.rules < V8 && version >= V8 {
+    pub(in crate::machine) fn upgrade(&mut self, version: ClusterVersion) {
+        if !self.version.includes_deadline() && version.includes_deadline() {
             let now = (self.now_ms, Box::default());
             while let Some((_, key)) =
                 self.deadlines.range(&now..).next().filter(|it| it.0 == now.0)
@@ -99,7 +98,7 @@ impl Keyspace {
                 self.remove(&key.clone());
             }
         }
-        self.set_rules(version);
+        self.set_version(version);
     }
 
     /// Frees some expired keys.

@@ -54,7 +54,7 @@ impl Differences {
         self.field("the log time", &actual.now_ms, &expected.now_ms);
         self.field("the wall clock's offset", &actual.wall_ahead_ms, &expected.wall_ahead_ms);
         self.field("the current revision", &actual.revision, &expected.revision);
-        self.field("the cluster version", &actual.rules, &expected.rules);
+        self.field("the cluster version", &actual.version.number(), &expected.version.number());
 
         // These are derived from the keys, so report them only if nothing else differs.
         if self.0.is_empty() {

@@ -21,7 +21,7 @@ use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::{Deadline, Done, Entry, Error, KeyTable, Keyspace, Removals, V5, Value, bucket};
+use super::{Deadline, Done, Entry, Error, KeyTable, Keyspace, Removals, Value, bucket};
 
 /// The cost of a record.
 const RECORD_STEPS: u64 = 10;
@@ -97,7 +97,7 @@ impl Keyspace {
         if let Some(table) = level.table {
             (self.buckets, self.deadlines) = (table.buckets, table.deadlines);
             (self.len, self.weight_bytes) = (table.len, table.weight_bytes);
-            if self.rules >= V5 {
+            if self.version.has_exact_rollback() {
                 self.removals = table.removals;
             }
         }
@@ -122,7 +122,9 @@ impl Keyspace {
         let Some(level) = self.undo.last_mut() else { return };
         let mut steps = RECORD_STEPS;
         match entry.as_ref().map(|entry| &entry.value) {
-            Some(Value::Changed(text)) if self.rules < V5 => level.copied_bytes += text.len(),
+            Some(Value::Changed(text)) if !self.version.has_exact_rollback() => {
+                level.copied_bytes += text.len();
+            }
             Some(Value::Elements(_)) => steps += PATH_STEPS,
             _ => {}
         }
@@ -142,7 +144,7 @@ impl Keyspace {
             self.save(key);
             return Ok(());
         };
-        let Some(ranges) = ranges.filter(|_| self.rules >= V5) else {
+        let Some(ranges) = ranges.filter(|_| self.version.has_exact_rollback()) else {
             // The record shares the string, so the change copies it.
             self.meter.copy(text.len())?;
             self.save(key);
@@ -162,7 +164,7 @@ impl Keyspace {
 
     /// Records the deadline of a key before it changes.
     pub(super) fn save_deadline(&mut self, key: &[u8]) {
-        if self.rules < V5 {
+        if !self.version.has_exact_rollback() {
             self.save(key);
         } else if self.needs_record(key) {
             self.patch(key, None);
@@ -173,7 +175,7 @@ impl Keyspace {
     pub(super) fn save_table(&mut self, removals: Removals) {
         let Some(mut level) = self.undo.pop() else { return };
         if level.table.is_none() {
-            if self.rules < V5 {
+            if !self.version.has_exact_rollback() {
                 self.restore(std::mem::take(&mut level.keys));
             }
             level.table = Some(Box::new(Table {
@@ -206,7 +208,7 @@ impl Keyspace {
             let changed = self.replace(&key, None);
             let mut entry = match (full, changed) {
                 (None, changed) => changed,
-                (Some(full), _) if self.rules >= V5 => {
+                (Some(full), _) if self.version.has_exact_rollback() => {
                     self.removals.rewind(bucket(&key), full.removal);
                     full.entry
                 }

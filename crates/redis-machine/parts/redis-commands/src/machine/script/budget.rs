@@ -7,7 +7,6 @@
 
 use redis_lua::{Allowance, Dialect, Run, Vm};
 
-use super::super::V5;
 use super::super::keyspace::Keyspace;
 use super::legacy;
 use crate::Replies;
@@ -78,7 +77,7 @@ pub(super) fn within(
     out: &mut Replies<'_>,
     body: impl FnOnce(&mut Keyspace, &mut Budget, &mut Replies<'_>) -> Result<(), Failure>,
 ) {
-    let is_metered = keys.rules() >= V5;
+    let is_metered = keys.version().meters_each_script();
     let granted = match is_metered {
         true => keys
             .settings
@@ -93,7 +92,7 @@ pub(super) fn within(
         false => u64::MAX,
     };
     let mut budget =
-        Budget { granted, left: granted, bytes, dialect: super::dialect(keys.rules()) };
+        Budget { granted, left: granted, bytes, dialect: super::dialect(keys.version()) };
 
     let checkpoint = keys.script_checkpoint();
     let outcome = body(keys, &mut budget, out);

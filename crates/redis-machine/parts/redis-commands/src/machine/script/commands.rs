@@ -4,7 +4,7 @@ use redis_lua::Host;
 
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
-use super::super::{Args, Error, OUT_OF_MEMORY, V5, call, is_keyword, number};
+use super::super::{Args, Error, OUT_OF_MEMORY, call, is_keyword, number};
 use super::flags::Flags;
 use super::legacy;
 use crate::Replies;
@@ -28,7 +28,7 @@ pub(super) struct Commands<'a> {
 
 impl<'a> Commands<'a> {
     pub(super) fn new(keys: &'a mut Keyspace, flags: Flags) -> Self {
-        let is_exempt = flags.allows_oom && keys.rules() >= V5;
+        let is_exempt = flags.allows_oom && keys.version().admits_scripts_by_flags();
         let rejects_growth = keys.scripts.is_memory_full && !is_exempt;
         Self { keys, is_read_only: flags.is_read_only, rejects_growth }
     }
@@ -41,7 +41,7 @@ impl<'a> Commands<'a> {
         out: &mut Replies<'_>,
         steps_left: u64,
     ) -> Result<u64, Error> {
-        let is_metered = self.keys.rules() >= V5;
+        let is_metered = self.keys.version().meters_each_script();
         if spec.access() == Access::Connection {
             self.execute_local(spec, arguments, out)?;
             return Ok(if is_metered { CALL_STEPS } else { 0 });
@@ -99,10 +99,12 @@ impl<'a> Commands<'a> {
             }
             ("PING", [_]) => out.status("PONG"),
             ("PING" | "ECHO", [_, text, ..]) => out.bulk(text),
-            ("SELECT", [_, database]) if self.keys.rules() >= V5 => match number(database)? {
-                0 => out.ok(),
-                _ => return Err("ERR DB index is out of range"),
-            },
+            ("SELECT", [_, database]) if self.keys.version().allows_select_in_scripts() => {
+                match number(database)? {
+                    0 => out.ok(),
+                    _ => return Err("ERR DB index is out of range"),
+                }
+            }
             _ => return Err(NOT_ALLOWED),
         }
         Ok(())
@@ -118,7 +120,7 @@ impl Host for Commands<'_> {
         steps_left: u64,
     ) -> Result<u64, Error> {
         let name = arguments.first().copied().unwrap_or_default();
-        let spec = find_command(name).filter(|spec| spec.cluster_version() <= self.keys.rules());
+        let spec = find_command(name).filter(|spec| self.keys.version().has_command(spec));
         let spec = spec.ok_or("ERR Unknown Redis command called from script")?;
         if !spec.takes(arguments.len()) {
             return Err("ERR Wrong number of args calling Redis command from script");

@@ -1,6 +1,6 @@
 //! Script flags, and the shebang line that declares them: `#!lua flags=no-writes`.
 
-use super::super::V5;
+use super::super::history::ClusterVersion;
 
 /// All flag names. Those missing from [`Flags`] concern Redis Cluster and stale replicas, and are
 /// ignored.
@@ -28,7 +28,7 @@ impl Flags {
     }
 
     /// The flags of an `EVAL` script.
-    pub(super) fn of_script(text: &[u8], version: u32) -> Result<Self, String> {
+    pub(super) fn of_script(text: &[u8], version: ClusterVersion) -> Result<Self, String> {
         let Some(line) = text.strip_prefix(b"#!") else {
             return Ok(Self::default());
         };
@@ -43,7 +43,7 @@ impl Flags {
             let Some(list) = word.strip_prefix("flags=") else {
                 return Err(format!("ERR Unknown lua shebang option: {word}"));
             };
-            if list.is_empty() && version >= V5 {
+            if list.is_empty() && version.parses_shebang_like_redis() {
                 continue;
             }
             for name in list.split(',') {
@@ -59,10 +59,10 @@ impl Flags {
 
 /// Splits a shebang line into words, which may end in a quoted part. Returns `None` if the quotes
 /// are unbalanced.
-pub(super) fn words(line: &[u8], version: u32) -> Option<Vec<String>> {
+pub(super) fn words(line: &[u8], version: ClusterVersion) -> Option<Vec<String>> {
     let line = String::from_utf8_lossy(line);
     let unquoted = |word: &str| match word.find(['"', '\'']) {
-        Some(at) if version >= V5 => {
+        Some(at) if version.parses_shebang_like_redis() => {
             let (before, quoted) = word.split_at(at);
             let (quote, rest) = quoted.split_at(1);
             Some(format!("{before}{}", rest.strip_suffix(quote)?))

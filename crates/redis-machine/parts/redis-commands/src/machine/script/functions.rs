@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use redis_lua::{Function, Host, Registry, Run, Stop, Vm};
 
+use super::super::history::ClusterVersion;
 use super::super::keyspace::Keyspace;
-use super::super::{Args, Done, SYNTAX, V5, dump, glob, is_keyword, number};
+use super::super::{Args, Done, SYNTAX, dump, glob, is_keyword, number};
 use super::budget::{self, Budget, Failure, Limit};
 use super::flags::{self, Flags};
 use super::libraries::{Functions, Library, SOURCE_NAME};
@@ -23,7 +24,7 @@ const LISTED_FLAGS: [&str; 5] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
 /// Parses the library name from the shebang line: `#!lua name=shop`.
-fn name(text: &[u8], version: u32) -> Result<Box<str>, String> {
+fn name(text: &[u8], version: ClusterVersion) -> Result<Box<str>, String> {
     let line = text.strip_prefix(b"#!").ok_or("ERR Missing library metadata")?;
     let end = line.iter().position(|&byte| byte == b'\n').ok_or("ERR Invalid library metadata")?;
     let words = flags::words(&line[..end], version).ok_or("ERR Invalid library metadata")?;
@@ -64,7 +65,11 @@ impl Host for Loading {
 }
 
 /// Compiles a library, and runs it to collect the functions that it registers.
-fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, Library), Failure> {
+fn compile(
+    version: ClusterVersion,
+    budget: &mut Budget,
+    text: &[u8],
+) -> Result<(Box<str>, Library), Failure> {
     let name = name(text, version)?;
     if text.len() > TEXT_MAX {
         let error = format!("ERR the library has {} bytes, and may have {TEXT_MAX}", text.len());
@@ -74,7 +79,7 @@ fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, 
     let before = budget.left;
     budget.compile(text)?;
     let chunk = super::compile_chunk(SOURCE_NAME, text, version).map_err(|error| {
-        if version < V5 {
+        if !version.charges_failed_compilation() {
             budget.left = before;
         }
         format!("ERR Error compiling function: {error}")
@@ -106,11 +111,11 @@ fn load(vm: &mut Vm<'_>) -> Run<Registry> {
 /// `FCALL` and `FCALL_RO`.
 pub(super) fn call(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     const NOT_FOUND: &str = "ERR Function not found";
-    let (library, function) = keys.functions.find(args[1], keys.rules()).ok_or(NOT_FOUND)?;
+    let (library, function) = keys.functions.find(args[1], keys.version()).ok_or(NOT_FOUND)?;
     let count = number(args[2]).map_err(|_| "ERR Bad number of keys provided")?;
     let (names, values) = super::split_keys(count, &args[3..])?;
     let (name, flags) = (function.name.clone(), Flags::declared(&function.flags));
-    let chunk = library.chunk(keys.rules()).ok_or(NOT_FOUND)?.clone();
+    let chunk = library.chunk(keys.version()).ok_or(NOT_FOUND)?.clone();
     let is_read_only = args[0].ends_with(b"_RO");
     super::admit(keys, flags, is_read_only)?;
     if is_read_only && !flags.is_read_only {
@@ -148,7 +153,7 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
                 return Ok(());
             }
             budget::within(keys, out, |keys, budget, out| {
-                let (name, library) = compile(keys.rules(), budget, text)?;
+                let (name, library) = compile(keys.version(), budget, text)?;
                 if options.is_empty() && keys.functions.libraries.contains_key(&name) {
                     return Err(format!("ERR Library '{name}' already exists").into());
                 }
@@ -191,7 +196,7 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
 }
 
 fn add(keys: &mut Keyspace, name: &str, library: Library) -> Result<(), Failure> {
-    keys.functions.admit(name, &library, keys.rules())?;
+    keys.functions.admit(name, &library, keys.version())?;
     keys.replace_library(name, Some(Arc::new(library)));
     Ok(())
 }
@@ -210,7 +215,7 @@ fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies
             keys.clear_libraries();
         }
         let outcome = texts.iter().try_for_each(|text| {
-            let (name, library) = compile(keys.rules(), budget, text)?;
+            let (name, library) = compile(keys.version(), budget, text)?;
             if keys.functions.libraries.contains_key(&name) && !is_keyword(policy, "REPLACE") {
                 // Unlike in `FUNCTION LOAD`, the name is not quoted.
                 return Err(format!("ERR Library {name} already exists").into());
@@ -262,7 +267,8 @@ fn list(keys: &Keyspace, options: Args<'_>, out: &mut Replies<'_>) -> Done {
             out.optional(description.as_ref().map(|text| text.as_bytes()));
             out.bulk(b"flags");
             let listed = || LISTED_FLAGS.into_iter().filter(|flag| flags.contains(flag)).collect();
-            let flags = if keys.rules() >= V5 { listed() } else { flags.clone() };
+            let flags =
+                if keys.version().lists_flags_like_redis() { listed() } else { flags.clone() };
             out.set(flags.len());
             flags.iter().for_each(|flag| out.status(flag));
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use redis_lua::{Chunk, Function};
 
-use super::super::V5;
+use super::super::history::{ClusterVersion, LUA_VARIANTS};
 use super::budget::{Failure, Limit};
 use super::flags::{NAMES as FLAGS, canonical};
 
@@ -30,8 +30,8 @@ type Owner = (Box<str>, usize);
 pub(super) struct Library {
     pub(super) text: Arc<[u8]>,
     pub(super) functions: Vec<Function>,
-    /// The chunk for each [variant](super::variant), compiled on first use.
-    chunks: [OnceLock<Option<Chunk>>; super::VARIANTS],
+    /// The chunk for each [variant](ClusterVersion::lua_variant), compiled on first use.
+    chunks: [OnceLock<Option<Chunk>>; LUA_VARIANTS],
 }
 
 impl PartialEq for Library {
@@ -48,14 +48,14 @@ impl Library {
     }
 
     /// Caches a chunk that was compiled at this cluster version.
-    pub(super) fn with_chunk(self, chunk: Chunk, version: u32) -> Self {
-        self.chunks[super::variant(version)].get_or_init(|| Some(chunk));
+    pub(super) fn with_chunk(self, chunk: Chunk, version: ClusterVersion) -> Self {
+        self.chunks[version.lua_variant()].get_or_init(|| Some(chunk));
         self
     }
 
-    pub(super) fn chunk(&self, version: u32) -> Option<&Chunk> {
+    pub(super) fn chunk(&self, version: ClusterVersion) -> Option<&Chunk> {
         let compile = || super::compile_chunk(SOURCE_NAME, &self.text, version).ok();
-        self.chunks[super::variant(version)].get_or_init(compile).as_ref()
+        self.chunks[version.lua_variant()].get_or_init(compile).as_ref()
     }
 }
 
@@ -123,7 +123,11 @@ impl Functions {
     }
 
     /// Finds a function by its exact name. From cluster version 5 on, falls back to ignoring case.
-    pub(super) fn find(&self, name: &[u8], version: u32) -> Option<(&Arc<Library>, &Function)> {
+    pub(super) fn find(
+        &self,
+        name: &[u8],
+        version: ClusterVersion,
+    ) -> Option<(&Arc<Library>, &Function)> {
         let mut first = None;
         for (_, library, function) in self.find_ignoring_case(name) {
             if function.name.as_bytes() == name {
@@ -131,15 +135,20 @@ impl Functions {
             }
             first = first.or(Some((library, function)));
         }
-        first.filter(|_| version >= V5)
+        first.filter(|_| version.ignores_case_of_functions())
     }
 
     /// Checks that a library can be added, or can replace the library of the same name.
-    pub(super) fn admit(&self, name: &str, library: &Library, version: u32) -> Result<(), Failure> {
+    pub(super) fn admit(
+        &self,
+        name: &str,
+        library: &Library,
+        version: ClusterVersion,
+    ) -> Result<(), Failure> {
         let is_taken = |new: &&Function| {
             let mut others =
                 self.find_ignoring_case(new.name.as_bytes()).filter(|(owner, ..)| *owner != name);
-            others.any(|(_, _, old)| version >= V5 || old.name == new.name)
+            others.any(|(_, _, old)| version.ignores_case_of_functions() || old.name == new.name)
         };
         if let Some(taken) = library.functions.iter().find(is_taken) {
             return Err(format!("ERR Function {} already exists", taken.name).into());

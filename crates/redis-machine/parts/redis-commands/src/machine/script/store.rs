@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 
 use redis_lua::{CHUNK, Chunk};
 
-use super::super::V5;
+use super::super::history::{ClusterVersion, LUA_VARIANTS};
 use super::super::keyspace::Keyspace;
 use super::budget::{Failure, Limit};
 use super::flags::Flags;
@@ -64,8 +64,8 @@ struct Cache {
 #[derive(Debug)]
 struct Source {
     text: Arc<[u8]>,
-    /// The script for each [variant](super::variant), compiled on first use.
-    compiled: [OnceLock<Option<Script>>; super::VARIANTS],
+    /// The script for each [variant](ClusterVersion::lua_variant), compiled on first use.
+    compiled: [OnceLock<Option<Script>>; LUA_VARIANTS],
 }
 
 #[derive(Clone, Debug)]
@@ -221,17 +221,21 @@ impl Scripts {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Usage {
     entry: u64,
-    version: u32,
+    version: ClusterVersion,
     is_load: bool,
 }
 
 impl Usage {
     pub(super) fn new(keys: &Keyspace, is_load: bool) -> Self {
-        Self { entry: keys.entry(), version: keys.rules(), is_load }
+        Self { entry: keys.entry(), version: keys.version(), is_load }
     }
 
     const fn rank(self) -> u64 {
-        if self.is_load && self.version >= V5 { self.entry | LOADED } else { self.entry }
+        if self.is_load && self.version.prefers_loaded_scripts() {
+            self.entry | LOADED
+        } else {
+            self.entry
+        }
     }
 }
 
@@ -251,10 +255,11 @@ impl Cache {
     }
 
     /// The script to evict. Ties are broken by SHA-1.
-    fn victim(&self, version: u32) -> Option<Sha1> {
+    fn victim(&self, version: ClusterVersion) -> Option<Sha1> {
         let ranks = || self.known.iter().map(|(sha1, (rank, _))| (*rank, sha1));
         let evaluated = ranks().filter(|(rank, _)| *rank < LOADED).count();
-        let lowest = if version >= V5 && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
+        let lowest =
+            if version.prefers_loaded_scripts() && evaluated <= EVALUATED_MIN { LOADED } else { 0 };
         ranks().filter(|(rank, _)| *rank >= lowest).min().map(|(_, sha1)| *sha1)
     }
 }
@@ -264,12 +269,12 @@ impl Source {
         Arc::new(Self { text: text.into(), compiled: Default::default() })
     }
 
-    fn compiled(&self, version: u32) -> &OnceLock<Option<Script>> {
-        &self.compiled[super::variant(version)]
+    fn compiled(&self, version: ClusterVersion) -> &OnceLock<Option<Script>> {
+        &self.compiled[version.lua_variant()]
     }
 }
 
-fn compile(text: &[u8], version: u32) -> Result<Script, String> {
+fn compile(text: &[u8], version: ClusterVersion) -> Result<Script, String> {
     let flags = Flags::of_script(text, version)?;
     let chunk = super::compile_chunk(CHUNK, text, version)
         .map_err(|error| format!("ERR Error compiling script (new function): {error}"))?;

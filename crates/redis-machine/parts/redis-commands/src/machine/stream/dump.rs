@@ -13,10 +13,11 @@ use std::collections::BTreeMap;
 
 use redis_types::stream::group::{Group, Pending};
 
+use super::super::VALUE_BYTES_MAX;
 use super::super::dump::{Listpack, Reader, Text, listpack, write_len, write_text};
+use super::super::history::ClusterVersion;
 use super::super::meter::{CHANGE, Meter};
 use super::super::values::Kind;
-use super::super::{V5, VALUE_BYTES_MAX};
 use super::{Entry, Id, Stream};
 
 const TYPE_REDIS_5: u8 = 15;
@@ -129,7 +130,7 @@ fn write_group(group: &Group, wall_ahead_ms: i64, out: &mut Vec<u8>) {
 pub(in super::super) fn read(
     content: &[u8],
     wall_ahead_ms: i64,
-    rules: u32,
+    version: ClusterVersion,
     meter: &Meter,
 ) -> Option<Stream> {
     let (&rdb_type, rest) = content.split_first()?;
@@ -139,7 +140,8 @@ pub(in super::super) fn read(
         let bytes: usize = fields.iter().map(|field| field.len()).sum();
         expanded_bytes += bytes;
         meter.charge(CHANGE).and_then(|()| meter.grow(bytes)).is_ok()
-            && (rules < V5 || bytes <= ENTRY_BYTES_MAX && expanded_bytes <= EXPANDED_BYTES_MAX)
+            && (!version.validates_restored_values()
+                || bytes <= ENTRY_BYTES_MAX && expanded_bytes <= EXPANDED_BYTES_MAX)
     };
     for _ in 0..reader.number()? {
         let id = reader.text()?;
@@ -287,7 +289,7 @@ mod tests {
     }
 
     fn restore(bytes: &[u8]) -> Option<Stream> {
-        read(bytes, 70, V5, &Meter::default())
+        read(bytes, 70, ClusterVersion::new(5), &Meter::default())
     }
 
     #[test]

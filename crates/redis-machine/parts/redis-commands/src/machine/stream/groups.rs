@@ -4,7 +4,7 @@ use redis_types::stream::group::{Group, Pending};
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
-use super::super::{Args, Done, SYNTAX, V5, is_keyword, number};
+use super::super::{Args, Done, SYNTAX, is_keyword, number};
 use super::{Id, Stream, count, notify};
 use crate::Replies;
 
@@ -135,7 +135,9 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
 
     let last = || match args[4] {
         b"$" => Ok(stream.map_or(Id::MIN, |stream| stream.last)),
-        b"-" | b"+" if name == "SETID" && keys.rules() >= V5 => Id::first(args[4]),
+        b"-" | b"+" if name == "SETID" && keys.version().accepts_extreme_group_ids() => {
+            Id::first(args[4])
+        }
         id => Id::parse(id, 0),
     };
     match name {

@@ -177,7 +177,9 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     let mut found = Vec::new();
     for (key, id) in query.pairs() {
         let stream = match keys.value::<Stream>(key) {
-            Err(_) if keys.has_waited() && keys.rules() >= super::super::V5 => None,
+            Err(_) if keys.has_waited() && keys.version().treats_replaced_stream_as_deleted() => {
+                None
+            }
             stream => stream?,
         };
         let Some((stream, group_state)) =

@@ -11,7 +11,7 @@ use super::super::meter::{SEARCH, VISIT};
 use super::super::notifications::classes::ZSET;
 use super::super::strings;
 use super::super::values::Kind;
-use super::super::{Args, Done, Error, SYNTAX, V5, is_keyword, number};
+use super::super::{Args, Done, Error, SYNTAX, is_keyword, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -201,10 +201,14 @@ impl<'a> Bounds<'a> {
                 first.rank(len, |score, is_included| set.below(score, !is_included)),
                 last.rank(len, |score, is_included| set.below(score, is_included)),
             ),
-            Self::Lex(first, last) if keys.rules() < V5 || set.has_equal_scores() => (
-                first.rank(len, |text, is_included| set.before(text, !is_included)),
-                last.rank(len, |text, is_included| set.before(text, is_included)),
-            ),
+            Self::Lex(first, last)
+                if !keys.version().has_lex_search() || set.has_equal_scores() =>
+            {
+                (
+                    first.rank(len, |text, is_included| set.before(text, !is_included)),
+                    last.rank(len, |text, is_included| set.before(text, is_included)),
+                )
+            }
             Self::Lex(first, last) if set.form() == 0 => {
                 keys.meter.each(len, VISIT)?;
                 return Ok(walk(set, (first, last), is_reversed, offset).unwrap_or_default());
