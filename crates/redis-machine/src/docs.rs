@@ -70,6 +70,7 @@ pub mod time {}
 pub mod transactions {}
 
 /// [time]: crate::docs::time
+/// [`crates/concord-server/docs/operate.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}

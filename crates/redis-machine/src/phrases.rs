@@ -1,7 +1,7 @@
-//! The parts of error replies that `ctl` and the nodes read, because their codes do not say enough.
-//! They also come from other releases, so they never change. Internal to the Concord workspace.
+//! The parts of error replies that `ctl` and a joining node read, because their codes do not say
+//! enough. During an upgrade they also come from the previous release, so they must not change.
+//! Internal to the Concord workspace.
 
-pub use redis_commands::internal::{NOT_LOGGED, NOT_READING, is_error};
 pub use replica::NO_RUNNING_MAJORITY;
 
 /// The command has certainly had no effect.

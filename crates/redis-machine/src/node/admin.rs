@@ -15,7 +15,6 @@
 //! stays unused.
 
 use raft_core::{Raft, Refusal};
-use redis_commands::internal::V5;
 use replica::{ClusterChange, Rejection};
 use transport::environment::Change;
 use transport::{Bytes, FinalEvent, NodeId, RequestId};
@@ -99,17 +98,14 @@ pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
     Some(builder.finish(2))
 }
 
-/// Builds the request for one step of name-based bootstrap, for cluster version `version`.
-pub(super) fn admission(change: &Change, version: u32) -> Request {
+/// Builds the request for one step of name-based bootstrap.
+pub(super) fn admission(change: &Change) -> Request {
     let command = |name: &str, nodes: &[&NodeId]| -> Vec<String> {
         [name.to_owned()].into_iter().chain(nodes.iter().map(|node| node.0.to_string())).collect()
     };
     let arguments = match change {
         Change::Reserve(address) => {
-            // Host names in the log require cluster version 5, and a lost member can delay that
-            // upgrade. Until then the new node dials the others; it records its name later.
             let endpoint = Endpoint::parse(NodeId(0), address);
-            let endpoint = endpoint.filter(|it| version >= V5 || it.member().is_some());
             let addresses =
                 endpoint.as_ref().map_or([UNSPECIFIED_ADDRESS; 2], |it| [it.client(), it.peer()]);
             ["MEET"].into_iter().chain(addresses).map(str::to_owned).collect()

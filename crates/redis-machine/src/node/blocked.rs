@@ -36,7 +36,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use raft_core::Index;
-use redis_commands::internal::{Client, LocalNode, READ_FROM, TURN_MS, first_len};
+use redis_commands::internal::{Client, LocalNode, READ_FROM, TURN_MS};
 use transport::{Bytes, RequestId, Time};
 
 use super::long_replies::LongReply;
@@ -239,13 +239,11 @@ impl Blocked {
             }
         };
 
-        // A leader of an earlier release replies to `AWAIT`, too.
-        let reply = &replies[..first_len(&replies).unwrap_or(replies.len())];
-        let ids = reply.strip_prefix(b"-").and_then(|text| text.strip_prefix(READ_FROM.as_bytes()));
+        let ids =
+            replies.strip_prefix(b"-").and_then(|text| text.strip_prefix(READ_FROM.as_bytes()));
         if let Some(ids) = ids {
             wait.read_from(ids.trim_ascii_end());
-        } else if !matches!(reply, b"*-1\r\n" | b"$-1\r\n" | b"_\r\n") {
-            let replies = if reply.len() < replies.len() { reply.into() } else { replies };
+        } else if !matches!(&replies[..], b"*-1\r\n" | b"$-1\r\n" | b"_\r\n") {
             return self.deliver(number, replies, is_first, now);
         }
 
@@ -268,12 +266,7 @@ impl Blocked {
     fn deliver(&mut self, number: u64, replies: Bytes, is_first: bool, now: Time) {
         if !replies.starts_with(b"-") {
             let wait = &self.waits[&number];
-            let popped = Popped {
-                number,
-                command: wait.command.clone(),
-                reply: replies.clone(),
-                has_receipt: true,
-            };
+            let popped = Popped { number, command: wait.command.clone(), reply: replies.clone() };
             self.returns.keep(wait.id, popped, now);
         } else if !is_first {
             // The leader may have rejected the attempt without a log entry, so the client may still
@@ -408,7 +401,8 @@ impl Wait {
 
         let replies = if long.is_complete() {
             long.bytes().into()
-        } else if let Some(part) = long.next_request().filter(|_| has_advanced) {
+        } else if has_advanced {
+            let part = long.next_request();
             self.long_reply = Some(long);
             return Assembled::Lacks(part);
         } else {

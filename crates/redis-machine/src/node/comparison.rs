@@ -1,8 +1,8 @@
 //! Detection of diverged replicas: the server's side of [`replica::comparison`].
 //!
-//! The entry `COMPARE` exists from cluster version 5 on, and changes no key. The leader proposes it
-//! periodically, and for a [request](Request::comparison). Each node then hashes a copy-on-write
-//! snapshot, one part per step.
+//! The entry `COMPARE` changes no key. The leader proposes it periodically, and for a
+//! [request](Request::comparison). Each node then hashes a copy-on-write snapshot, one part per
+//! step.
 //!
 //! Nodes exchange their results in notes (one-way messages). A note is one call: `DIGESTS`, the
 //! digest version (4 bytes, little-endian), and an argument for each row.
@@ -23,7 +23,7 @@
 
 use std::time::Duration;
 
-use redis_commands::internal::{DigestScan, V5};
+use redis_commands::internal::DigestScan;
 pub use replica::comparison::Verdict;
 use replica::comparison::{self, Scanned};
 use transport::{Context, Input, RequestId};
@@ -47,8 +47,8 @@ pub(super) type Progress = comparison::Progress<Scan>;
 
 impl Request {
     /// Creates a request that makes all nodes compare their states. Its reply is the index of the
-    /// entry at which they do, or an error before cluster version 5. If the leader is still busy
-    /// with a comparison, the reply names that one. [`Node::comparisons`] has the results.
+    /// entry at which they do. If the leader is still busy with a comparison, the reply names that
+    /// one. [`Node::comparisons`] has the results.
     ///
     /// ```
     /// use redis_machine::{Node, NodeConfig, Request, Verdict};
@@ -164,7 +164,7 @@ impl Node {
             }
         }
 
-        if actions.compares && self.machine().cluster_version() >= V5 {
+        if actions.compares {
             self.blocked.submit_own(calls());
         }
         // Naming the successor makes the transfer request harmless if it reaches the next leader.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redis_commands::internal::{Layout, Memory, NEWEST};
+use redis_commands::internal::{Layout, Memory};
 use transport::NodeId;
 
 use crate::{Endpoint, Eviction};
@@ -34,7 +34,6 @@ pub struct Naming {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Options {
     pub(super) reports_messages: bool,
-    pub(super) version_max: u32,
     pub(super) layout: Layout,
     pub(super) comparison_interval: Option<Duration>,
     /// Whether the peers are servers, which fetch a long reply in parts.
@@ -44,7 +43,6 @@ pub(super) struct Options {
 impl Options {
     const DEFAULT: Self = Self {
         reports_messages: false,
-        version_max: NEWEST,
         layout: Layout::STANDARD,
         comparison_interval: Some(Duration::from_secs(60)),
         peers_fetch_parts: false,
@@ -170,13 +168,6 @@ impl NodeConfig {
     pub fn comparison_interval(mut self, interval: Duration) -> Self {
         let year = Duration::from_secs(365 * 86_400);
         self.2.comparison_interval = (!interval.is_zero()).then(|| interval.min(year));
-        self
-    }
-
-    /// For upgrade tests: advertises no cluster version above `version`, like an earlier release.
-    #[must_use]
-    pub fn cluster_version_max(mut self, version: u32) -> Self {
-        self.2.version_max = version.min(NEWEST);
         self
     }
 

@@ -72,12 +72,8 @@ impl AccessTimes {
             && failures < SAMPLES
         {
             let found = machine.some_keys(policy, self.next_random(), SAMPLES);
-            let mut new = found.into_iter().filter(|(key, _)| !chosen.contains(key));
-            let best = match policy.is_lru() {
-                true => new.max_by_key(|(key, _)| self.age(key)),
-                false => new.next(),
-            };
-            match best {
+            let new = found.into_iter().filter(|(key, _)| !chosen.contains(key));
+            match new.max_by_key(|(key, _)| self.age(key)) {
                 Some((key, bytes)) => {
                     weight_bytes += bytes;
                     key_bytes += key.len();

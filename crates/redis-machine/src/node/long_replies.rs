@@ -8,7 +8,8 @@
 //! | the forwarding node requests a part | `PART name offset` |
 //! | the leader responds | `$` and the next bytes, or an error if it has dropped the reply |
 //!
-//! A node of an earlier release passes the error on to its client.
+//! A `Node` without the server fetches parts only for blocking requests, and otherwise reports the
+//! error.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -148,18 +149,15 @@ impl LongReply {
         let end = text.iter().position(|&byte| byte == b'\r')?;
         let text = std::str::from_utf8(&text[..end]).ok()?;
         let len = text.split(' ').next()?.parse().ok()?;
-        // A leader of an earlier release does not support `PART`.
-        let name = text.split_once("(PART ").and_then(|(_, rest)| rest.split_once(')'));
-        let (name, hint) = name.unwrap_or(("", text));
-        let hint = hint.trim_start_matches(|first: char| first != ',');
+        let (name, hint) = text.split_once("(PART ")?.1.split_once(')')?;
         let error = format!("{}{len} bytes{hint}", &LONG_REPLY[1..]);
         Some(Self { error, name: name.to_owned(), len, bytes: Vec::new() })
     }
 
-    /// The request for the next part, or `None` if the leader does not support `PART`.
-    pub(crate) fn next_request(&self) -> Option<Calls> {
+    /// The request for the next part.
+    pub(crate) fn next_request(&self) -> Calls {
         let offset = self.bytes.len().to_string();
-        (!self.name.is_empty()).then(|| Calls::new([&["PART", &self.name, &offset][..]]))
+        Calls::new([&["PART", &self.name, &offset][..]])
     }
 
     /// Appends the next part. Returns `false` if the leader does not have it.
@@ -205,7 +203,7 @@ mod tests {
     fn fetch(leader: &mut LongReplies, announced: &[u8]) -> Option<Vec<u8>> {
         let mut long = LongReply::announced(announced).unwrap();
         while !long.is_complete() {
-            let part = leader.part(&long.next_request().unwrap());
+            let part = leader.part(&long.next_request());
             if !long.add(&part) {
                 return None;
             }
@@ -315,12 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn announcement_from_older_leader_yields_error() {
-        let text = "-ERR the command was executed, but its reply has 20 bytes, and members pass on 10: ask the leader";
-        let long = LongReply::announced(format!("{text}\r\n{text}\r\n").as_bytes()).unwrap();
-        assert!(long.next_request().is_none());
-        assert_eq!(long.error(), &text[1..]);
-
+    fn error_omits_name_of_reply() {
         let mut leader = LongReplies::default();
         let announced =
             leader.pass_on(reply(FORWARDED_BYTES_MAX + 1), FORWARDED_BYTES_MAX, 1, || 1);

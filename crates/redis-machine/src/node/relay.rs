@@ -3,7 +3,7 @@
 //!
 //! Commands and replies travel as notes (one-way messages). The first call of a note holds its
 //! verb, the receiver and a ticket; `server/event_loop/relay.rs` interprets the rest. A note
-//! creates no log entry, needs no leader, and can be lost. Earlier releases ignore it.
+//! creates no log entry, needs no leader, and can be lost.
 
 use transport::{Bytes, Context, Input, NodeId, RequestId};
 

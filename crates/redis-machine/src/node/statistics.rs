@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use raft_core::Index;
-use redis_commands::internal::{CallCount, V5};
+use redis_commands::internal::CallCount;
 use transport::{Context, Time, Warning};
 
 use super::{Event, Node};
@@ -116,10 +116,7 @@ impl Collector {
         if scripts + transactions > 0 && self.next_warning <= cx.now() {
             self.next_warning = cx.now() + WARNING_INTERVAL;
             let subject = if transactions > 0 { "transaction" } else { "script" };
-            let budget = match machine.cluster_version() >= V5 {
-                true => machine.settings().script_steps.to_string(),
-                false => format!("not in force before cluster version {V5}"),
-            };
+            let budget = machine.settings().script_steps;
             let text = format!(
                 "a {subject} exceeded a limit and was rolled back: script-max-steps is {budget}. Since this node started, \
                  {} scripts and {} transactions were rejected",

@@ -30,8 +30,7 @@
 //!    stale counts.
 //! 3. A node sends nothing if it has no subscribers and its peers hold no counts for it.
 //!
-//! The messages travel as [notes](super::Forward::note), which earlier releases drop: such a peer
-//! stays unresponsive.
+//! The messages travel as [notes](super::Forward::note).
 
 mod note;
 

@@ -142,7 +142,7 @@ impl Shared {
             return;
         }
 
-        // Earlier releases read only IP addresses.
+        // Announce what clients are shown. A peer can dial an IP address without a lookup.
         let resolved = self.own();
         let is_named =
             self.addresses.naming.shows_names || resolved.peer_address.ip().is_unspecified();

@@ -105,8 +105,8 @@ impl Shared {
                 continue;
             };
 
-            // Nodes of earlier releases check only the first call to decide whether an entry may be
-            // slow.
+            // Scripts begin a batch of their own, so that the commands before them do not wait with
+            // a slow script under overload.
             let is_script = name.starts_with("EVAL") || name.starts_with("FCALL");
             if is_script && (batch.len() > scripts || scripts == SCRIPTS_MAX) {
                 break;

@@ -126,11 +126,11 @@ fn compact_takes_one_local_snapshot() {
     }
 }
 
-/// The length of a single node's log after 100 writes to a value that exceeds the frame limit.
-fn log_len_with_oversized_value(version: u32) -> u64 {
+#[test]
+fn value_above_frame_limit_does_not_block_snapshots() {
     let config = NodeConfig::new(raft_core::Config::new(ONE, [ONE]).unwrap());
     let config = config.snapshots(10, 1_000).snapshot_layout(2_000, 1_500, 0);
-    let mut node = Node::recover(&config.cluster_version_max(version), Vec::new()).unwrap();
+    let mut node = Node::recover(&config, Vec::new()).unwrap();
     node.fit(Limits::new(8_000).chosen().measured_by(raft_core::Record::weight_bytes)).unwrap();
 
     let mut effects = Effects::new();
@@ -149,11 +149,8 @@ fn log_len_with_oversized_value(version: u32) -> u64 {
         step(Input::Request(Request { id, calls, is_read: false }));
         (0..10).for_each(|_| step(Input::Wake));
     }
-    node.raft().commit_index().0 - node.raft().snapshot().map_or(0, |it| it.position().index.0)
-}
 
-#[test]
-fn oversized_value_blocks_snapshots_before_v5() {
-    let [before, after] = [4, 5].map(log_len_with_oversized_value);
-    assert!(before > 90 && after < 30, "{before} and {after} entries");
+    let raft = node.raft();
+    let log_len = raft.commit_index().0 - raft.snapshot().map_or(0, |it| it.position().index.0);
+    assert!(raft.commit_index().0 > 100 && log_len < 30, "{log_len} entries");
 }

@@ -93,15 +93,12 @@ fn logged_wall_clock_does_not_lag() {
 }
 
 /// The shortest time for which a lock of 3 ms is held, whenever in a millisecond it is taken.
-fn shortest_lease(cluster_version: u32) -> Duration {
+fn shortest_lease() -> Duration {
     // A lock is polled 100 times, so the next is first taken 0.1 ms later in its millisecond.
     const POLL: Duration = Duration::from_micros(71);
 
     let id = NodeId(1);
-    let config = move |id| {
-        NodeConfig::new(raft_core::Config::new(id, [id]).unwrap())
-            .cluster_version_max(cluster_version)
-    };
+    let config = |id| NodeConfig::new(raft_core::Config::new(id, [id]).unwrap());
     let mut cluster = Cluster::<Node>::new([id], config).start().unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
 
@@ -124,8 +121,7 @@ fn shortest_lease(cluster_version: u32) -> Duration {
 
 #[test]
 fn lease_lasts_its_whole_duration() {
-    assert!(shortest_lease(8) >= Duration::from_millis(3));
-    assert!(shortest_lease(7) < Duration::from_millis(3), "old entries must keep their results");
+    assert!(shortest_lease() >= Duration::from_millis(3));
 }
 
 /// Applies an entry that is `after_ms` later than those of a [`Store`].
@@ -133,6 +129,16 @@ fn apply_after(store: &mut Store, after_ms: u64, call: &[&str]) {
     store.index += 1;
     let command = Command { time_ms: 1_700_000_000_000 + after_ms, calls: Calls::new([call]) };
     store.machine.apply(Index(store.index), &command, None);
+}
+
+#[test]
+fn duration_excludes_its_deadline_before_version_8() {
+    for (version, left) in [(7, ":-2"), (8, ":0")] {
+        let mut store = Store::with_version(version);
+        store.text(&["SET", "lock", "v", "PX", "3"]);
+        apply_after(&mut store, 3, &["DBSIZE"]);
+        assert_eq!(pttl(&mut store, "lock"), left, "version {version}");
+    }
 }
 
 #[test]
@@ -155,13 +161,15 @@ fn only_a_duration_includes_its_deadline() {
 
 #[test]
 fn upgrade_does_not_revive_expired_keys() {
-    // One entry frees fewer keys than these.
-    let mut store = Store::with_version(7);
-    for key in 0..600 {
-        store.text(&["SET", &key.to_string(), "v", "PX", "5"]);
-    }
-    store.text(&["SET", "later", "v", "PX", "6"]);
+    for version in 0..8 {
+        // One entry frees fewer keys than these.
+        let mut store = Store::with_version(version);
+        for key in 0..600 {
+            store.text(&["SET", &key.to_string(), "v", "PX", "5"]);
+        }
+        store.text(&["SET", "later", "v", "PX", "6"]);
 
-    apply_after(&mut store, 5, &["RULES", "8", "1"]);
-    assert_eq!(store.text(&["KEYS", "*"]), "*1\r\n$5\r\nlater\r\n");
+        apply_after(&mut store, 5, &["RULES", "8", "1"]);
+        assert_eq!(store.text(&["KEYS", "*"]), "*1\r\n$5\r\nlater\r\n", "version {version}");
+    }
 }

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use raft_core::{Batch, Index, Record};
+use raft_core::{Batch, Record};
 use redis_machine::{Calls, Command, Event, Message, Node, NodeConfig, Refusal, Request, Verdict};
 use transport::cluster::Cluster;
-use transport::environment::Managed;
 use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 const ONE: NodeId = NodeId(1);
@@ -333,18 +332,6 @@ fn verdict_reaches_node_through_leader() {
     harness.cluster.cut(TWO, THREE);
     harness.compare();
     assert_eq!(harness.node(THREE).comparisons()[2].verdict().0, Verdict::Diverged);
-}
-
-#[test]
-fn comparison_is_disabled_before_v5() {
-    let mut harness =
-        Harness::with(3, |config| config.cluster_version_max(4).comparison_interval(SECOND));
-    let last = |harness: &Harness| -> Index { harness.node(ONE).raft().log().last().index };
-    let before = last(&harness);
-    assert!(harness.execute(TWO, &["COMPARE"]).contains("all members must run this release"));
-    harness.run(5);
-    assert_eq!((last(&harness), harness.verdicts().as_str()), (before, ""));
-    assert_eq!(harness.node(ONE).cluster_versions().active, 4);
 }
 
 #[test]

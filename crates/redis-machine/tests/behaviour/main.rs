@@ -2,6 +2,7 @@
 
 mod backup;
 mod blocked;
+mod cluster_versions;
 mod commands;
 mod compaction;
 mod deadlines;
@@ -15,9 +16,9 @@ mod long_steps;
 mod lua;
 mod members;
 mod memory;
+mod minimum_version;
 mod platforms;
 mod random_scripts;
-mod rules;
 mod scripts;
 mod snapshots;
 mod store;

@@ -164,7 +164,6 @@ fn stale_ack_does_not_confirm_later_change() {
     assert!(!is_done(&cluster, 3));
 }
 
-// A node of an earlier release drops all notes.
 #[test]
 fn unresponsive_peer_delays_only_first_request() {
     let mut cluster = cluster();

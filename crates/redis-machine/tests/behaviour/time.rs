@@ -222,7 +222,7 @@ fn log_time_advances_under_load() {
 }
 
 #[test]
-fn log_uses_wall_clock_until_upgrade() {
+fn log_time_begins_at_wall_clock() {
     let config = |id| NodeConfig::new(raft_core::Config::new(id, IDS).unwrap());
     let mut cluster = Cluster::<Node>::new(IDS, config);
     IDS.into_iter().for_each(|id| cluster.set_wall(id, wall(0, 0)));
@@ -232,15 +232,17 @@ fn log_uses_wall_clock_until_upgrade() {
 
     execute(&mut cluster, IDS[0], &["SET", "lock", "me", "PX", "3600000"]);
     let machine = node(&cluster, IDS[0]).machine();
-    assert_eq!((machine.cluster_version(), machine.time_ms() / 10_000), (0, BEGIN / 10));
+    assert_eq!(
+        (machine.cluster_version(), machine.time_ms() / 10_000),
+        (Node::CLUSTER_VERSION, BEGIN / 10)
+    );
 
-    // Once all nodes are up, the cluster upgrades, and log time continues from the last timestamp.
+    // From there on, wall clocks have no effect on it.
     cluster.restart(IDS[2]).unwrap();
     cluster.run(Duration::from_secs(3)).unwrap();
     IDS.into_iter().for_each(|id| cluster.set_wall(id, wall(0, 9)));
     let left = number(&execute(&mut cluster, IDS[1], &["PTTL", "lock"]));
     assert!(left > HOUR.as_millis() as i64 - 10_000, "{left} ms left");
-    assert_eq!(node(&cluster, IDS[0]).machine().cluster_version(), Node::CLUSTER_VERSION);
 }
 
 // `SUBSCRIBE` and backups begin with this read, which the log cannot execute.

@@ -16,9 +16,9 @@ impl Queue {
     fn new() -> Self {
         let config = |id| NodeConfig::new(raft_core::Config::new(id, IDS).unwrap());
         let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
-        let rules = <Node as transport::environment::Managed>::CLUSTER_VERSION;
+        let newest = <Node as transport::environment::Managed>::CLUSTER_VERSION;
         let is_upgraded = |cluster: &Cluster<Node>| {
-            IDS.iter().all(|&id| cluster.process(id).unwrap().machine().cluster_version() == rules)
+            IDS.iter().all(|&id| cluster.process(id).unwrap().machine().cluster_version() == newest)
         };
         cluster.run_until(is_upgraded).unwrap();
         Self { cluster, requests: 0 }

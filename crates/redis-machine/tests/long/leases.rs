@@ -7,29 +7,19 @@
 //!
 //! Monotonic clocks do not drift here: a lease is only as exact as they are.
 
-use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::rc::Rc;
 use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
-use simulator::{
-    Cluster, Fault, FaultPlan, FaultSet, Observer, Settings, Tape, Violation, Workload,
-    WorkloadContext, run,
-};
+use simulator::{Fault, FaultPlan, FaultSet, Settings, Tape, Workload, WorkloadContext, run};
 use transport::{FinalEvent, NodeId, RequestId, Time};
 
 const CLIENTS: u64 = 4;
 const LEASE_MS: u64 = 200;
 const CHAOS_NS: u64 = 4_000_000_000;
 
-/// Whether the cluster has reached version 2, from which expiry uses log time instead of the wall
-/// clock.
-type UsesLogTime = Rc<Cell<bool>>;
-
 #[derive(Default)]
 struct LockClients {
-    uses_log_time: UsesLogTime,
     /// The client, node and start time of each request.
     requests: Vec<(u64, NodeId, Time)>,
     open: BTreeSet<u64>,
@@ -45,7 +35,7 @@ impl LockClients {
             return;
         }
         let (client, _, begin) = self.requests[id as usize];
-        if acquired && self.uses_log_time.get() {
+        if acquired {
             self.leases.push((begin, cx.now()));
         }
         if acquired && cx.is_healed() {
@@ -108,16 +98,6 @@ impl Workload<Node> for LockClients {
     }
 }
 
-struct VersionObserver(UsesLogTime);
-
-impl Observer<Node> for VersionObserver {
-    fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        let version = cluster.process(node).map_or(0, |node| node.machine().cluster_version());
-        self.0.set(self.0.get() || version >= 2);
-        Ok(())
-    }
-}
-
 #[test]
 fn lease_is_safe_and_live_under_skew() {
     let seeds = testkit::times(60);
@@ -134,10 +114,8 @@ fn lease_is_safe_and_live_under_skew() {
             |id| NodeConfig::new(raft_core::Config::new(id, ids).unwrap()).snapshots(50, 5_000);
 
         let mut clients = LockClients::default();
-        let mut observer = VersionObserver(clients.uses_log_time.clone());
         let outcome =
-            run(&settings, &ids.map(config), &mut clients, &mut observer, Tape::seeded(seed))
-                .unwrap();
+            run(&settings, &ids.map(config), &mut clients, &mut (), Tape::seeded(seed)).unwrap();
 
         assert!(outcome.holds(), "seed {seed}: {:?} {:?}", outcome.violation, outcome.unknown);
         assert_eq!(clients.overlap(), None, "seed {seed}: two owners at the same time");

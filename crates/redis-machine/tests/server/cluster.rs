@@ -16,6 +16,15 @@ pub(super) fn serve_three() -> Vec<TestServer> {
 
 /// Like `serve_three`, but `member_list` determines the members with which each node is configured.
 fn serve_three_with(member_list: impl Fn(NodeId, Vec<Member>) -> Vec<Member>) -> Vec<TestServer> {
+    let nodes: Vec<TestServer> = start_lazily(member_list).collect();
+    nodes.iter().for_each(TestServer::wait_for_upgrade);
+    nodes
+}
+
+/// Three servers, each of which starts when the iterator reaches it.
+pub(super) fn start_lazily(
+    member_list: impl Fn(NodeId, Vec<Member>) -> Vec<Member>,
+) -> impl Iterator<Item = TestServer> {
     let ids = [1, 2, 3].map(NodeId);
     let sockets = ids.map(|_| (listen(), listen()));
     let members: Vec<Member> = ids
@@ -28,7 +37,7 @@ fn serve_three_with(member_list: impl Fn(NodeId, Vec<Member>) -> Vec<Member>) ->
         })
         .collect();
 
-    let start = |(id, (links, listener))| {
+    let start = move |(id, (links, listener))| {
         let dir = tempfile::tempdir().unwrap();
         let raft = raft_core::Config::new(id, ids).unwrap();
         // Use a long timeout, because other tests run concurrently.
@@ -44,9 +53,7 @@ fn serve_three_with(member_list: impl Fn(NodeId, Vec<Member>) -> Vec<Member>) ->
         TestServer { server: server.unwrap(), _dir: dir }
     };
 
-    let nodes: Vec<TestServer> = ids.into_iter().zip(sockets).map(start).collect();
-    nodes.iter().for_each(TestServer::wait_for_upgrade);
-    nodes
+    ids.into_iter().zip(sockets).map(start)
 }
 
 pub(super) fn read(client: &mut TcpStream, expected: &str) {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use redis_commands::internal::{RECEIPTS_MAX, VALID_MS, first_len};
 use transport::{Bytes, RequestId, Time};
 
-use crate::phrases::{NOT_LOGGED, is_error};
 use crate::{Calls, CallsBuilder, Event, find_command};
 
 const RECEIPT_LIFETIME: Duration = Duration::from_millis(VALID_MS);
@@ -24,10 +23,6 @@ pub(super) struct Popped {
     pub(super) number: u64,
     pub(super) command: Calls,
     pub(super) reply: Bytes,
-    /// Whether the pop has a receipt: a replicated record that allows it to be undone. Set to
-    /// `false` once the leader replies that the cluster version does not support receipts. This
-    /// node's own state may be too stale to decide that.
-    pub(super) has_receipt: bool,
 }
 
 #[derive(Debug, Default)]
@@ -90,33 +85,21 @@ impl Returns {
         let scalars = scalars(&popped.reply);
         let (key, elements) = scalars.split_first()?;
 
-        let mut call = match popped.has_receipt {
-            true => vec![&b"RETURN"[..], node.as_bytes(), client.as_bytes(), name, key],
-            false if name == b"ZADD" => vec![name, key, b"NX"],
-            false => vec![name, key],
-        };
+        let mut call = vec![&b"RETURN"[..], node.as_bytes(), client.as_bytes(), name, key];
         // Reversing pushes the first element last, and puts scores before their members.
         call.extend(elements.iter().rev());
         let mut builder = CallsBuilder::default();
         builder.push(call);
 
-        // Only a return with a receipt is safe to retry.
-        if popped.has_receipt {
-            self.in_flight.insert(number, (until, popped));
-        }
+        self.in_flight.insert(number, (until, popped));
         Some((number, builder.finish(2)))
     }
 
     pub(super) fn on_response(&mut self, number: u64, response: &Event, now: Time) {
         let Some((until, popped)) = self.in_flight.remove(&number) else { return };
-        match response {
-            // Before cluster version 5, there is no `RETURN`.
-            Event::Done { replies, .. } if is_error(replies, NOT_LOGGED) => {
-                self.due.push_front((now, until, Popped { has_receipt: false, ..popped }));
-            }
-            Event::Done { .. } => {}
-            _ if now < until => self.due.push_back((now + RETRY_DELAY, until, popped)),
-            _ => {}
+        // A return uses up the receipt of its pop, so a retry is safe.
+        if !matches!(response, Event::Done { .. }) && now < until {
+            self.due.push_back((now + RETRY_DELAY, until, popped));
         }
     }
 

@@ -6,11 +6,8 @@
 //! | those of [`Settings::NAMES`] | is a log entry, and `CONFIG GET` is a linearizable read |
 //! | client limit, slow log, latency monitor | applies to this node until it exits, once the cluster has accepted the other pairs |
 //! | all others | accepts only the current value |
-//!
-//! Before cluster version 5 nothing is replicated: the memory settings apply to this node,
-//! `notify-keyspace-events` has no effect, and `script-max-steps` is rejected.
 
-use redis_commands::internal::{Memory, NOT_BEGUN, SETTINGS, Settings, glob_matches};
+use redis_commands::internal::{SETTINGS, Settings, glob_matches};
 
 use crate::server::arguments::parse;
 use crate::server::connection::{Addition, CLIENTS_MAX, Connection, Next, Part, Pending, Stage};
@@ -70,8 +67,8 @@ impl Shared {
         Some(Part::Config(call.iter().map(|argument| argument.to_vec()).collect()))
     }
 
-    /// Completes `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster
-    /// version 5, or empty if none was needed.
+    /// Completes `CONFIG`. `cluster` is the successful reply to `SETTINGS`, or empty if none was
+    /// needed.
     pub(in crate::server) fn finish_config(
         &mut self,
         call: &[&[u8]],
@@ -93,11 +90,8 @@ impl Shared {
             }
             (b"SET", pairs) if pairs.len().is_multiple_of(2) => match self.changes(pairs) {
                 Err(text) => replies.error(&text),
-                Ok(changes) if cluster.is_none() && changes.iter().any(Change::needs_cluster) => {
-                    replies.error(NOT_BEGUN);
-                }
                 Ok(changes) => {
-                    changes.into_iter().for_each(|change| self.change(change, cluster.is_some()));
+                    changes.into_iter().for_each(|change| self.change(change));
                     replies.ok();
                 }
             },
@@ -137,25 +131,14 @@ impl Shared {
         Ok(changes)
     }
 
-    fn change(&mut self, change: Change, is_replicated: bool) {
+    fn change(&mut self, change: Change) {
         match change {
-            Change::Nothing => {}
+            Change::Nothing | Change::Replicated(..) => {}
             Change::ClientsMax(clients) => self.settings.clients_max = clients,
             Change::LatencyThreshold(threshold_ms) => self.slow.threshold_ms = threshold_ms,
             Change::SlowerThan(micros) => self.slow.slower_than_us = micros,
             Change::SlowlogLen(len) => self.slow.set_len_max(len),
-            Change::Replicated(name, value) => {
-                let mut settings = Settings::default();
-                if !is_replicated && settings.set(name.as_bytes(), &value).is_ok() {
-                    self.limit_memory(settings.memory(self.settings.memory));
-                }
-            }
         }
-    }
-
-    fn limit_memory(&mut self, memory: Memory) {
-        self.settings.memory = memory;
-        self.runtime.inspect(move |node| node.limit_memory(memory));
     }
 
     fn local_settings(&self) -> Vec<(&'static str, String)> {
@@ -179,13 +162,6 @@ impl Shared {
             ("slowlog-max-len", self.slow.len_max.to_string()),
             ("timeout", text("0")),
         ]
-    }
-}
-
-impl Change {
-    /// Whether the change requires cluster version 5.
-    fn needs_cluster(&self) -> bool {
-        matches!(self, Self::Replicated(name, _) if name == "script-max-steps")
     }
 }
 

@@ -58,7 +58,7 @@ struct NodeStatus {
     learners: Vec<NodeId>,
     readiness: Readiness,
     snapshots: (u64, u64),
-    rules: u32,
+    cluster_version: u32,
     totals: Totals,
     is_comparing: bool,
     comparisons: Vec<Comparison>,
@@ -81,7 +81,7 @@ fn node_status(node: &crate::Node) -> NodeStatus {
         learners: raft.members().map_or(Vec::new(), |members| members.learners().to_vec()),
         readiness: probes::readiness(node),
         snapshots: node.snapshots(),
-        rules: machine.cluster_version(),
+        cluster_version: machine.cluster_version(),
         totals: node.totals().clone(),
         is_comparing: node.is_comparing(),
         comparisons: node.comparisons().to_vec(),
@@ -153,7 +153,7 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
             status.open,
             u8::from(status.is_voter),
             list(&status.learners),
-            status.rules,
+            status.cluster_version,
             <crate::Node as transport::environment::Managed>::CLUSTER_VERSION,
         )?;
         health(&status, shared.runtime.is_disk_full(), text)?;

@@ -52,10 +52,8 @@ impl PartialReplies {
             return Response::Reassembled(long);
         }
 
-        let next_request = long.next_request().filter(|_| is_open);
-        let request =
-            next_request.map(|calls| Request { id: RequestId(id), calls, is_read: false });
-        if request.is_none_or(|request| runtime.request(request).is_err()) {
+        let request = Request { id: RequestId(id), calls: long.next_request(), is_read: false };
+        if !is_open || runtime.request(request).is_err() {
             return Response::Unavailable(long);
         }
         self.0.insert(id, long);

@@ -115,10 +115,8 @@ impl EventLoop {
             if let Some(Relay { node, connection, .. }) = self.relays.open.pop_front()
                 && let Some(slot) = self.slot_of(connection)
             {
-                let text = format!(
-                    "ERR node {} has not replied: it hangs, or runs an earlier release",
-                    node.0
-                );
+                let text =
+                    format!("ERR node {} has not replied: it hangs, or a message was lost", node.0);
                 self.end_with(slot, &text);
             }
         }

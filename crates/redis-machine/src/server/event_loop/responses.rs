@@ -2,14 +2,13 @@
 
 use std::time::Instant;
 
-use redis_commands::internal::{NOT_BEGUN, first_len};
+use redis_commands::internal::first_len;
 use transport::{FinalEvent, NodeId};
 
 use super::long_replies::Response;
 use super::{EventLoop, LEADERLESS_MAX};
 use crate::node::ANNOUNCEMENT;
 use crate::node::relay::RELAY;
-use crate::phrases::{NOT_LOGGED, NOT_READING, is_error};
 use crate::server::channels;
 use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
@@ -93,10 +92,6 @@ impl EventLoop {
         };
 
         match outcome {
-            // The leader runs an earlier release.
-            Ok(replies) if is_unsupported(&replies) && !self.is_config(slot) => {
-                self.end_with(slot, NOT_BEGUN);
-            }
             Ok(replies) => self.write_response(slot, &replies),
             Err(Failure::NoLeader) => {
                 let text = format!("{}{}", Failure::NoLeader.text(), self.shared.missing());
@@ -114,13 +109,6 @@ impl EventLoop {
     fn has_kept_leader(&self, slot: usize) -> bool {
         let began = self.connections[slot].as_ref().map(|connection| connection.activity.last);
         self.shared.leader.is_some() && self.leader_changed_at < began
-    }
-
-    /// Whether a connection waits for `CONFIG`, which has a reply under any cluster version.
-    fn is_config(&self, slot: usize) -> bool {
-        let stage = self.connections[slot].as_ref().map(|connection| &connection.stage);
-        matches!(stage, Some(Stage::Waiting(Pending::Calls(_, additions)))
-            if matches!(additions[..], [Addition { part: Part::Config(_), .. }]))
     }
 
     /// Writes the replies to a request that the node has executed.
@@ -211,7 +199,7 @@ impl EventLoop {
                 Some(Addition { part: Part::Receivers(count), .. }) if reply.starts_with(b":") => {
                     connection.replies().integer(count);
                 }
-                Some(Addition { part: Part::Config(call), .. }) => {
+                Some(Addition { part: Part::Config(call), .. }) if reply.starts_with(b"+") => {
                     let call: Vec<&[u8]> = call.iter().map(Vec::as_slice).collect();
                     self.shared.finish_config(&call, reply, &mut connection.replies());
                 }
@@ -313,9 +301,4 @@ impl EventLoop {
             }
         }
     }
-}
-
-/// Whether a leader that runs an earlier release has rejected a command that it lacks.
-fn is_unsupported(reply: &[u8]) -> bool {
-    is_error(reply, NOT_LOGGED) || is_error(reply, NOT_READING)
 }

@@ -3,21 +3,14 @@
 //!
 //! At the first start of a cluster this takes a moment. If a member stays missing, the held
 //! requests time out with an error.
-//!
-//! The newest cluster version takes effect a moment later. An empty store holds all requests until
-//! then, so that a new cluster never responds with the limits and results of an earlier version.
-//! Other stores hold only commands that need a later version. During a rolling upgrade that version
-//! may not take effect for a long time; the leader then responds with an error.
 
 use std::time::{Duration, Instant};
 
-use redis_commands::internal::{SETTINGS, V5};
 use replica::{Released, StartupPhase};
 use runtime::Runtime;
-use transport::environment::Managed;
 use transport::{NodeId, RequestId, Time};
 
-use crate::{CommandSpec, Node, Request, find_command};
+use crate::{Node, Request};
 
 /// How long requests are held. It equals the timeout for finding a leader.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(4);
@@ -29,31 +22,19 @@ pub(super) enum Progress {
     AwaitingMembers,
     /// The wait for these members has timed out.
     Missing(Vec<NodeId>),
-    /// The node runs at an earlier cluster version.
-    Upgrading { version: u32, is_empty: bool },
-    /// The newest cluster version is in force, the wait for it has timed out, or the node has
-    /// exited. This state is final.
+    /// The process has started. This state is final.
     Ready,
 }
 
 impl Progress {
     /// Inspects the node of a server that started at `begin`.
     pub(super) fn of(runtime: &Runtime<Node>, begin: Instant) -> Self {
-        match (runtime.has_begun(), begin.elapsed() > STARTUP_TIMEOUT) {
-            (false, false) => Self::AwaitingMembers,
-            (false, true) => Self::Missing(runtime.awaited()),
-            (true, true) => Self::Ready,
-            (true, false) => {
-                let state = |node: &Node| {
-                    (node.machine().cluster_version(), node.machine().keys_len() == 0)
-                };
-                match runtime.inspect(state) {
-                    Some((version, is_empty)) if version < Node::CLUSTER_VERSION => {
-                        Self::Upgrading { version, is_empty }
-                    }
-                    _ => Self::Ready,
-                }
-            }
+        if runtime.has_begun() {
+            Self::Ready
+        } else if begin.elapsed() > STARTUP_TIMEOUT {
+            Self::Missing(runtime.awaited())
+        } else {
+            Self::AwaitingMembers
         }
     }
 }
@@ -86,8 +67,8 @@ impl StartupQueue {
         }
 
         let is_first = self.requests.is_empty();
-        let version = needed_version(&request);
-        match self.requests.push(request, version, Time::ZERO + STARTUP_TIMEOUT) {
+        // The leader waits for the cluster version, so no request names one here.
+        match self.requests.push(request, 0, Time::ZERO + STARTUP_TIMEOUT) {
             None if is_first => self.release(observe).pop().map(|(_, outcome)| outcome),
             passed => passed.map(Ok),
         }
@@ -105,9 +86,8 @@ impl StartupQueue {
 
         let progress = observe(self.begin);
         let phase = match progress {
-            Progress::Upgrading { version, is_empty: false } => StartupPhase::Upgrading(version),
+            Progress::AwaitingMembers | Progress::Missing(_) => StartupPhase::Forming,
             Progress::Ready => StartupPhase::Running,
-            _ => StartupPhase::Forming,
         };
 
         // All requests share one deadline, and `Missing` means that it has passed.
@@ -133,15 +113,6 @@ impl StartupQueue {
     }
 }
 
-/// The first cluster version that has all commands of a request.
-fn needed_version(request: &Request) -> u32 {
-    let needed = request.calls.names().filter_map(|name| match name {
-        SETTINGS => Some(V5),
-        _ => find_command(name).map(CommandSpec::cluster_version),
-    });
-    needed.max().unwrap_or(0)
-}
-
 fn waiting_for(awaited: &[NodeId]) -> String {
     let awaited: Vec<String> = awaited.iter().map(|id| id.0.to_string()).collect();
     let nodes = awaited.join(", ");
@@ -165,25 +136,11 @@ mod tests {
 
     #[test]
     fn new_request_does_not_overtake_held_request() {
-        for before in
-            [Progress::AwaitingMembers, Progress::Upgrading { version: 1, is_empty: true }]
-        {
-            let mut queue = StartupQueue::new();
-            assert!(queue.hold(request(1, &["INCR", "k"]), |_| before).is_none());
-            assert!(queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready).is_none());
-            assert_eq!(released(&mut queue, Progress::Ready), [(1, true), (2, true)]);
-            assert!(queue.hold(request(3, &["INCR", "k"]), |_| unreachable!()).is_some());
-        }
-    }
-
-    #[test]
-    fn nonempty_store_holds_only_newer_commands() {
-        let (mut queue, old) =
-            (StartupQueue::new(), Progress::Upgrading { version: 1, is_empty: false });
-        assert!(queue.hold(request(1, &["XADD", "s", "*", "f", "v"]), |_| old.clone()).is_none());
-        assert!(queue.hold(request(2, &["INCR", "k"]), |_| old.clone()).is_some());
-        assert_eq!(released(&mut queue, old), []);
-        assert_eq!(released(&mut queue, Progress::Ready), [(1, true)]);
+        let mut queue = StartupQueue::new();
+        assert!(queue.hold(request(1, &["INCR", "k"]), |_| Progress::AwaitingMembers).is_none());
+        assert!(queue.hold(request(2, &["INCR", "k"]), |_| Progress::Ready).is_none());
+        assert_eq!(released(&mut queue, Progress::Ready), [(1, true), (2, true)]);
+        assert!(queue.hold(request(3, &["INCR", "k"]), |_| unreachable!()).is_some());
     }
 
     #[test]
