@@ -5,7 +5,8 @@
 //! |---|---|
 //! | `features` | the features that a seed enables, and the configuration of its nodes |
 //! | `commands` | random commands from the command table, scripts and transactions |
-//! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
+//! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and restarts |
+//! | `old_log` | the log of an earlier cluster version, from which some runs start |
 //! | `load` | the requests between the faults and the repairs |
 //! | `interactions` | key selection that makes two features act on the same key |
 //! | `connections`, `traffic` | clients that send RESP through the server's connection code |
@@ -37,6 +38,7 @@ mod leases;
 mod load;
 mod messages;
 mod model;
+mod old_log;
 mod operator;
 mod overload;
 mod replicas;
@@ -90,16 +92,12 @@ impl System for Redis {
         Features::draw(choices)
     }
 
-    fn note_codec(features: &mut Features) {
-        features.codec = true;
-    }
-
     fn config(
         features: &Features,
         id: NodeId,
         nodes: &[NodeId],
     ) -> Result<NodeConfig, TestbedError> {
-        features.config(id, nodes.len() as u32, false).map_err(TestbedError::new)
+        features.config(id, nodes.len() as u32).map_err(TestbedError::new)
     }
 
     fn environment(features: &Features, settings: &mut Settings) -> Environment<Node> {

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | faults | send bursts of requests to any nodes, except in the quiet period; blocked clients may disconnect | with the faults |
 //! | load | read and write without a pause, while the operator changes nothing | when `ProgressCheck` has passed |
-//! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
+//! | recovery | wait, while the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked while an element is available | after [`CALM_ROUNDS`] |
 //! | contention | in some runs, compete for a lock during slow steps | after [`LOCK_ATTEMPTS`] attempts |
 //! | flood | in runs with a tiny window, send more writes than a slow leader can apply in time | when all have ended |
@@ -18,7 +18,7 @@ use concord_harness::case::{Case, nanos};
 use concord_harness::clients::any_node;
 use concord_harness::system::System;
 use raft_core::Index;
-use redis_machine::{Event, Node, NodeConfig, Request};
+use redis_machine::{Event, Node, Request};
 use simulator::{Violation, Workload, WorkloadContext};
 use simulator_lifecycle::{LOAD_TICK, ProgressCheck};
 use transport::internal::SortedMap;
@@ -36,7 +36,7 @@ use super::operator::{FIRST_ID, Operator};
 use super::overload::{FLOOD_WRITES, Flood};
 use super::session::Input;
 use super::timers::Timer;
-use super::{Redis, coverage, replies, traffic};
+use super::{Redis, coverage, old_log, replies, traffic};
 
 const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;
@@ -209,20 +209,16 @@ impl Clients {
 
     fn send_any(&mut self, cx: &mut Cx<'_>) {
         self.favour_key(cx);
-        let (version, blocked) = {
+        let blocked = {
             let model = self.model.borrow();
             let machine = &model.machine;
             self.generator.wall_ms =
                 machine.time_ms().saturating_add_signed(machine.wall_ahead_ms());
             let is_blocked = |it: &&usize| matches!(model.requests[**it].kind, Kind::Blocking(_));
-            (machine.cluster_version(), model.pending.iter().filter(is_blocked).count())
+            model.pending.iter().filter(is_blocked).count()
         };
 
-        if version == 0 && self.model.borrow().machine.keys_len() == 0 {
-            // The snapshot of an empty store would end the run.
-            self.send(Kind::Write, vec![call(&["SET", "ballast", ""])], cx);
-        }
-        if self.features.scripts && version >= 5 && !self.generator.has_budget {
+        if self.features.scripts && !self.generator.has_budget {
             let setting = call(&["SETTINGS", "script-max-steps", &SCRIPT_STEPS.to_string()]);
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
@@ -450,7 +446,6 @@ impl Clients {
         self.phase = match phase {
             Phase::Load { since } if self.continue_load(since, cx)? => {
                 cx.note("every member has caught up under load");
-                cx.nodes().for_each(|node| self.operator.upgrade(node, cx));
                 Phase::Recovery { since: cx.now() }
             }
             Phase::Load { .. } => phase,
@@ -571,6 +566,7 @@ impl Clients {
         match timer {
             Timer::Burst | Timer::Poll | Timer::Expiry if cx.is_healed() => {}
             Timer::Exec(_) | Timer::Multi(_) if is_over => {}
+            Timer::OldLog => old_log::install(&self.features, &mut self.generator, cx),
             Timer::Phase => self.advance_phase(cx)?,
             Timer::Burst => self.burst_under_faults(cx),
             Timer::Send => self.send_any(cx),
@@ -668,6 +664,10 @@ impl Clients {
 impl Workload<Node> for Clients {
     fn start(&mut self, cx: &mut Cx<'_>) {
         self.generator.favour(cx);
+        if self.features.old_version.is_some() {
+            old_log::halt(&self.features, cx);
+            Timer::OldLog.set(Duration::ZERO, cx);
+        }
 
         // No client is served before the first election.
         let begin = Duration::from_millis(200);
@@ -682,9 +682,6 @@ impl Workload<Node> for Clients {
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
-        if self.model.borrow().has_lost_time {
-            return cx.stop();
-        }
         self.handle_timer(Timer::of(timer), cx).unwrap_or_else(|violation| cx.violate(violation));
     }
 
@@ -708,12 +705,8 @@ impl Workload<Node> for Clients {
         }
     }
 
-    fn reconfigure(&mut self, node: NodeId) -> Option<NodeConfig> {
-        self.operator.config(node)
-    }
-
     fn on_heal(&mut self, cx: &mut Cx<'_>) {
-        let kinds = Load::kinds(&self.features, &self.model.borrow());
+        let kinds = Load::kinds(&self.features);
         self.progress = Some(ProgressCheck::new(kinds, cx.now(), cx));
         self.phase = Phase::Load { since: cx.now() };
         Timer::Phase.set(Duration::ZERO, cx);

@@ -14,7 +14,6 @@ use simulator::{Violation, WorkloadContext};
 use transport::{NodeId, Time};
 
 use super::commands::{Call, call};
-use super::entry::EXACT_VERSION;
 use super::model::Model;
 
 const LEASE_MS: u64 = 1_200;
@@ -39,8 +38,7 @@ pub(super) struct LockContention {
 }
 
 impl LockContention {
-    /// Starts the check. Returns `None` if the cluster version is too old, or if a member lags and
-    /// so may reply late.
+    /// Starts the check. Returns `None` if a member lags, and so may reply late.
     pub(super) fn begin(model: &Model, now: Time) -> Option<Self> {
         let is_current =
             |node| model.progress.get(node).is_some_and(|it| it.applied == model.index);
@@ -50,9 +48,7 @@ impl LockContention {
             lock_requests: vec![],
             grants: vec![],
         };
-        let is_ready = model.machine.cluster_version() >= EXACT_VERSION
-            && model.members.iter().all(is_current);
-        is_ready.then_some(check)
+        model.members.iter().all(is_current).then_some(check)
     }
 
     pub(super) fn lock_command() -> Call {

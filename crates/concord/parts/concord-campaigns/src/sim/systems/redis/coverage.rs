@@ -31,12 +31,10 @@ pub(super) const OVERLOADED: &str = "request rejected under overload";
 pub(super) const TRANSFER: &str = "leader transfer";
 pub(super) const JOIN: &str = "join";
 pub(super) const REMOVAL: &str = "removal";
-pub(super) const UPGRADE: &str = "cluster version raised by an upgrade";
+pub(super) const UPGRADE: &str = "cluster version raised on an old log";
+pub(super) const OLD_SNAPSHOT: &str = "snapshot at an old cluster version";
 pub(super) const COMPARISON: &str = "digests compared";
 pub(super) const COMPARISON_AFTER_LOAD: &str = "digests compared after a snapshot was loaded";
-
-/// Counted, but not required: the run hit a known limitation of cluster version 0.
-pub(super) const STOPPED_EARLY: &str = "run stopped at an empty snapshot without log time";
 
 /// The required situations: those above, and each pair of features that interact on one key.
 pub(super) const ALL: &[&str] = &{
@@ -80,6 +78,7 @@ const LISTED: &[&str] = &[
     JOIN,
     REMOVAL,
     UPGRADE,
+    OLD_SNAPSHOT,
     COMPARISON,
     COMPARISON_AFTER_LOAD,
 ];

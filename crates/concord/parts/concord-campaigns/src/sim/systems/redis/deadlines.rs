@@ -97,8 +97,7 @@ impl Deadlines {
     ) -> Result<KeySet, Violation> {
         self.clock.now_ms = entry.time_ms;
         self.written = KeySet::default();
-        let is_old_plan = entry.command.calls.first_name() == Some(b"EVICT");
-        self.expire_and_evict(self.evicts_any_key || is_old_plan);
+        self.expire_and_evict(self.evicts_any_key);
 
         for command in executed {
             if let Some([header, _]) = entry.attempt() {

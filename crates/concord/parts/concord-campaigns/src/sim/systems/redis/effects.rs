@@ -43,9 +43,6 @@ pub(super) struct Effects {
     named: KeySet,
     /// The keys that a client has deleted since their last blocking pop.
     deleted: SortedSet<Key>,
-    /// The keys that had a blocking pop before cluster version 5, whose elements may be returned
-    /// unconditionally.
-    unchecked: KeySet,
 }
 
 impl Effects {
@@ -58,7 +55,6 @@ impl Effects {
             wakeups: Wakeups::default(),
             named: KeySet::default(),
             deleted: SortedSet::new(),
-            unchecked: KeySet::default(),
         }
     }
 
@@ -105,9 +101,7 @@ impl Effects {
                 continue;
             }
 
-            // A leader plans `EVICT` only before it has applied the entry that begins version 5.
-            let is_old_plan = entry.command.calls.first_name() == Some(b"EVICT");
-            if old.expiry == Expiry::Never && !self.evicts_any_key && !is_old_plan {
+            if old.expiry == Expiry::Never && !self.evicts_any_key {
                 let detail = format!("removes {key}, which has no deadline");
                 return Err(entry.violation("eviction", &detail));
             }
@@ -132,9 +126,6 @@ impl Effects {
         match calls.first().map_or(&b""[..], |call| call[0]) {
             // A blocking pop has taken an element from the key that its reply names.
             b"AWAIT" if reply.starts_with(b"*") => {
-                if !entry.is_exact {
-                    self.unchecked = self.unchecked.union(entry.named);
-                }
                 self.deleted.retain(|key| !contains(reply, key.name().as_bytes()));
                 Ok(())
             }
@@ -166,7 +157,7 @@ impl Effects {
             let new = entry.after[key];
             let is_changed = new.exists() && old.revision != new.revision;
             situations.add(if is_changed { coverage::RETURNED } else { coverage::RETURN_VOID }, 1);
-            if is_changed && self.deleted.contains(&key) && !self.unchecked.contains(key) {
+            if is_changed && self.deleted.contains(&key) {
                 return Err(format!("revives {key}, which was deleted after the pop"));
             }
 

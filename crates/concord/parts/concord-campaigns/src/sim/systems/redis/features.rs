@@ -8,12 +8,12 @@ use concord_harness::limits::pick;
 use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::System;
 use raft_core::ConfigError;
-use redis_commands::internal::Layout;
+use redis_commands::internal::{Layout, OLDEST_LIVE};
 use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
 use transport::NodeId;
-use transport::environment::{Choose, Managed};
+use transport::environment::Choose;
 
 use super::Redis;
 use super::operator::Action;
@@ -73,7 +73,7 @@ pub(crate) struct Features {
     pub(super) transfers: bool,
     /// The last node joins later, and another may be removed.
     pub(super) membership: bool,
-    /// The initial members support only this cluster version, until each is upgraded.
+    /// The initial members start from a log that ends at this cluster version.
     pub(super) old_version: Option<u32>,
     /// The operator's pace, and its mix of the actions that the other features allow.
     pub(super) operator: OperatorPlan,
@@ -174,12 +174,7 @@ impl Features {
         self.memory.as_ref().is_some_and(|(_, policy)| policy.starts_with("allkeys"))
     }
 
-    pub(super) fn config(
-        &self,
-        id: NodeId,
-        nodes: u32,
-        is_upgraded: bool,
-    ) -> Result<NodeConfig, ConfigError> {
+    pub(super) fn config(&self, id: NodeId, nodes: u32) -> Result<NodeConfig, ConfigError> {
         let members = self.initial_members(nodes);
         let mut raft = match id.0 < members {
             true => raft_core::Config::new(id, (0..members).map(NodeId))?,
@@ -214,9 +209,6 @@ impl Features {
         if let Some((bytes, name)) = &self.memory {
             let policy = POLICIES.iter().find(|(own, _)| own == name);
             config = config.memory_max(*bytes).eviction(policy.map_or(Eviction::None, |it| it.1));
-        }
-        if let Some(version) = self.old_version.filter(|_| !is_upgraded && id.0 < members) {
-            config = config.cluster_version_max(version);
         }
         Ok(if self.messages { config.report_messages() } else { config })
     }
@@ -264,10 +256,10 @@ impl Features {
     }
 }
 
-/// Any cluster version before the newest. The later ones have more commands, and are more frequent.
+/// Any version that occurs only in replay. The later ones have more commands, and are more frequent.
 fn old_version(choices: &mut impl Choose) -> u32 {
-    let mut age = || choices.choose(Node::CLUSTER_VERSION.into()) as u32;
-    Node::CLUSTER_VERSION - 1 - age().min(age())
+    let mut age = || choices.choose(OLDEST_LIVE.into()) as u32;
+    OLDEST_LIVE - 1 - age().min(age())
 }
 
 pub(super) const fn raft_message(message: &Message) -> Option<&raft_core::Message<Command>> {

@@ -28,12 +28,9 @@ const DRIFT: f64 = 0.1;
 const ROUNDING_MS: f64 = 3.0;
 const LEADER_CHANGE_MS: f64 = 100.0;
 const TICK_MS: f64 = 10_000.0;
-/// From this cluster version on, log time is measured by monotonic clocks.
-const MONOTONIC_VERSION: u32 = 2;
 
 #[derive(Default)]
 pub(super) struct Leases {
-    monotonic_since: Option<Time>,
     /// The minimum, over all requests, by which log time was ahead of the fastest permitted clock,
     /// and the log index of that request.
     min_lead: Option<(f64, Index)>,
@@ -82,14 +79,7 @@ impl Leases {
         is_last: bool,
         now: Time,
     ) -> Result<(), Violation> {
-        if machine.cluster_version() < MONOTONIC_VERSION {
-            return Ok(());
-        }
-
-        // Entries that were in flight at the upgrade to this version still carry wall-clock
-        // timestamps.
-        let monotonic_since = *self.monotonic_since.get_or_insert(now);
-        let sent = sent.filter(|&sent| sent > monotonic_since);
+        // The rules begin with the first request. Earlier entries may have wall-clock timestamps.
         if sent.is_none() && self.min_lead.is_none() {
             return Ok(());
         }

@@ -8,12 +8,13 @@
 //! | `reply` | a write has the reply of its entry; a read has the model's reply at an index between its request and its response |
 //! | `at-most-once` | no write is in the log twice, and no blocking command takes elements twice |
 //! | `not-executed` | a request that was rejected, or that timed out, has no effect in the log, now or later |
+//! | `old-version` | no request is executed under a cluster version that is only for replay; `reply` covers reads |
 //! | `retry` | a request that exceeds the size limit is not rejected with a retryable error |
 
 use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
 use raft_core::Index;
-use redis_machine::phrases::{NOT_LOGGED, is_error};
+use redis_commands::internal::OLDEST_LIVE;
 use redis_machine::{Calls, CallsBuilder, Command, Event, Machine, Refusal};
 use simulator::Violation;
 use transport::internal::{SortedMap, SortedSet};
@@ -105,8 +106,6 @@ pub(super) struct Model {
     pub(super) last_commit: Time,
     /// The time of the last entry that affected all keys, such as `FLUSHALL`.
     pub(super) last_flush: Time,
-    /// Whether a node has lost the log time, by loading a snapshot without any command.
-    pub(super) has_lost_time: bool,
     pub(super) tally: Tally,
     pub(super) situations: Situations,
 }
@@ -122,14 +121,18 @@ fn parse_tag(call: &[&[u8]]) -> Option<usize> {
 }
 
 /// Whether a leader may give this error without a log entry, and so from an outdated state: memory
-/// is full, or the cluster version lacks an internal command. The request must have no effect.
+/// is full. The request must have no effect.
 fn is_leaders_rejection(reply: &[u8]) -> bool {
-    reply.starts_with(b"-OOM") || is_error(reply, NOT_LOGGED)
+    reply.starts_with(b"-OOM")
 }
 
 impl TrackedRequest {
     fn allow_read(&mut self, machine: &Machine, keys: &Keys) {
         let (Some(read), Some(replies)) = (&self.read, &mut self.replies) else { return };
+        if machine.cluster_version() < OLDEST_LIVE {
+            return;
+        }
+
         let mut reply = Vec::new();
         machine.read(read, &mut reply);
 
@@ -168,7 +171,6 @@ impl Model {
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
             last_flush: Time::ZERO,
-            has_lost_time: false,
             tally: Tally::default(),
             situations: Situations::default(),
         }
@@ -231,7 +233,8 @@ impl Model {
         mut before: impl FnMut() -> Machine,
     ) -> Result<Option<usize>, Violation> {
         let mut reply = Vec::new();
-        let is_exact = self.machine.cluster_version() >= EXACT_VERSION;
+        let version = self.machine.cluster_version();
+        let is_exact = version >= EXACT_VERSION;
         self.machine.apply(index, command, Some(&mut reply));
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
         self.check_effects(command, &calls, &reply, is_exact, &mut before)?;
@@ -246,6 +249,10 @@ impl Model {
         let Some(tracked) = request.map(|request| &mut self.requests[request]) else {
             return Ok(None);
         };
+        if version < OLDEST_LIVE {
+            let detail = format!("is executed by entry {index}, under cluster version {version}");
+            return Err(tracked.violation("old-version", &detail));
+        }
         if let Some(replies) = &mut tracked.replies {
             replies.push(Allowed { reply: reply.into(), until_ms: i64::MAX });
         }

@@ -1,10 +1,10 @@
-//! Simulated operator: leader transfers, a join, a removal, upgrades and comparisons, during faults
+//! Simulated operator: leader transfers, a join, a removal, restarts and comparisons, during faults
 //! and shortly after.
 
 use std::time::Duration;
 
 use concord_harness::clients::any_node;
-use redis_machine::{Calls, Event, Node, NodeConfig, Request};
+use redis_machine::{Calls, Event, Node, Request};
 use simulator::WorkloadContext;
 use transport::internal::SortedSet;
 use transport::{NodeId, RequestId};
@@ -25,13 +25,13 @@ pub(super) enum Action {
     Transfer,
     Join,
     Remove,
-    Upgrade,
+    Restart,
     Compare,
 }
 
 impl Action {
     pub(super) const ALL: [Self; 5] =
-        [Self::Transfer, Self::Join, Self::Remove, Self::Upgrade, Self::Compare];
+        [Self::Transfer, Self::Join, Self::Remove, Self::Restart, Self::Compare];
 }
 
 pub(super) struct Operator {
@@ -42,7 +42,7 @@ pub(super) struct Operator {
     last_transfer: Option<RequestId>,
     /// The one node that is removed.
     removed: Option<NodeId>,
-    upgraded: SortedSet<NodeId>,
+    restarted: SortedSet<NodeId>,
 }
 
 impl Operator {
@@ -54,7 +54,7 @@ impl Operator {
             comparisons_left: COMPARISONS_MAX,
             last_transfer: None,
             removed: None,
-            upgraded: SortedSet::new(),
+            restarted: SortedSet::new(),
         }
     }
 
@@ -80,7 +80,7 @@ impl Operator {
                 let node = *self.removed.get_or_insert(node);
                 self.send_command(target, &["FORGET", &node.0.to_string()], cx);
             }
-            Action::Upgrade => self.upgrade(node, cx),
+            Action::Restart => self.restart(node, cx),
             Action::Compare
                 if self.features.comparison_ms.is_some() && self.comparisons_left > 0 =>
             {
@@ -104,17 +104,12 @@ impl Operator {
         id
     }
 
-    /// Restarts a node that runs an older release, with support for the newest cluster version.
-    pub(super) fn upgrade(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) {
-        if self.features.old_version.is_some() && self.upgraded.insert(node) {
+    /// Restarts each node once in a run with an old log, so that it replays the old entries again.
+    fn restart(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) {
+        if self.features.old_version.is_some() && self.restarted.insert(node) {
             let downtime = Duration::from_millis(cx.choose(300));
             cx.restart(node, downtime);
         }
-    }
-
-    /// The configuration of a node that restarts.
-    pub(super) fn config(&self, node: NodeId) -> Option<NodeConfig> {
-        self.upgraded.contains(&node).then(|| self.features.config(node, self.nodes, true).ok())?
     }
 
     pub(super) fn on_event(&self, event: &Event, model: &mut Model) {

@@ -18,6 +18,7 @@ use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
 use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Log, Members, Position, Term};
+use redis_commands::internal::OLDEST_LIVE;
 use redis_machine::{Command, Digest, Machine, Node, Verdict};
 use simulator::{Cluster, Observer, Violation};
 use transport::internal::SortedMap;
@@ -140,8 +141,6 @@ impl Replicas {
 
     pub(super) fn finish(self) -> (Tally, Situations) {
         let mut model = self.model.borrow_mut();
-        let is_stopped = model.has_lost_time;
-        model.situations.add(coverage::STOPPED_EARLY, is_stopped.into());
         (model.tally, std::mem::take(&mut model.situations))
     }
 
@@ -159,8 +158,8 @@ impl Replicas {
                 let is_last = node.raft().log().last().index == index;
                 self.leases.on_entry(&model.machine, sent, is_last, cluster.now())?;
                 let is_upgrade =
-                    self.is_old && (1..model.machine.cluster_version()).contains(&version);
-                model.situations.add(coverage::UPGRADE, is_upgrade.into());
+                    (version + 1..=model.machine.cluster_version()).contains(&OLDEST_LIVE);
+                model.situations.add(coverage::UPGRADE, (self.is_old && is_upgrade).into());
             }
 
             let members = node.raft().members_at(index).map(Members::ids);
@@ -185,15 +184,6 @@ impl Replicas {
 
     fn compare(&mut self, rule: &str, subject: &str, state: &Machine) -> Result<(), Violation> {
         let expected = self.past.at(state.applied(), self.checker.committed());
-        // Before the first cluster version, the snapshot of an empty store has no command that
-        // could carry the time. The formats of that version are fixed, so the run ends here.
-        let is_blank =
-            |machine: &Machine| machine.cluster_version() == 0 && machine.keys_len() == 0;
-        if is_blank(state) && is_blank(expected) {
-            self.model.borrow_mut().has_lost_time |= rule == "divergence" && state != expected;
-            return Ok(());
-        }
-
         if state == expected && state.weight_bytes() == expected.weight_bytes() {
             let log = self.checker.committed();
             return self.past.check_digest(subject, state.digest(), state.applied(), log);
@@ -265,6 +255,9 @@ impl Replicas {
             commands.for_each(|command| state.load(command));
             state.loaded(snapshot.position().index);
             self.compare("snapshot", &format!("the snapshot of {id}"), &state)?;
+
+            let is_old = self.is_old && state.cluster_version() < OLDEST_LIVE;
+            self.model.borrow_mut().situations.add(coverage::OLD_SNAPSHOT, is_old.into());
         }
 
         let is_sampled = is_thorough || new.changes.is_multiple_of(CHANGES_PER_CHECK);
@@ -307,8 +300,7 @@ impl Replicas {
 
 impl Observer<Node> for Replicas {
     fn after_step(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        let node = cluster.process(id).filter(|_| !self.model.borrow().has_lost_time);
-        let Some(node) = node else { return Ok(()) };
+        let Some(node) = cluster.process(id) else { return Ok(()) };
         self.checker.observe(node.raft()).map_err(broken)?;
         self.checks.after_step(id, &self.checker, cluster)?;
         if let Some(cap) = &mut self.retention_cap {
@@ -335,9 +327,7 @@ impl Observer<Node> for Replicas {
         cluster: &Cluster<'_, Node>,
     ) -> Result<(), Violation> {
         match message {
-            Message::Raft(message) if !self.model.borrow().has_lost_time => {
-                self.checks.on_message(from, to, message, cluster)
-            }
+            Message::Raft(message) => self.checks.on_message(from, to, message, cluster),
             _ => self.responses.on_message(from, to, message),
         }
     }
@@ -350,9 +340,6 @@ impl Observer<Node> for Replicas {
         self.checker.forget(id);
         self.nodes.remove(&id);
         self.leases.after_step(&mut self.model.borrow_mut(), cluster);
-        if self.model.borrow().has_lost_time {
-            return Ok(());
-        }
         self.checks.after_crash(id, &self.checker, cluster)
     }
 
@@ -362,10 +349,6 @@ impl Observer<Node> for Replicas {
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        if self.model.borrow().has_lost_time {
-            return Ok(());
-        }
-
         // A snapshot is due only after as many entries as the state has keys.
         let nodes = cluster.nodes().filter_map(|id| cluster.process(id));
         let keys = nodes.map(|node| node.machine().keys_len() as u64);

@@ -31,6 +31,8 @@ pub(super) enum Timer {
     Multi(usize),
     /// The client of this connection disconnects.
     Close(usize),
+    /// The initial members are down, and get their old logs.
+    OldLog,
 }
 
 impl Timer {
@@ -51,7 +53,7 @@ impl Timer {
         Self::all(number as usize >> KIND_BITS)[number as usize % (1 << KIND_BITS)]
     }
 
-    const fn all(argument: usize) -> [Self; 12] {
+    const fn all(argument: usize) -> [Self; 13] {
         [
             Self::Phase,
             Self::Burst,
@@ -65,6 +67,7 @@ impl Timer {
             Self::Transfer(argument),
             Self::Multi(argument),
             Self::Close(argument),
+            Self::OldLog,
         ]
     }
 }
