@@ -88,10 +88,6 @@ pub trait System {
     /// Draws the faults that the workload injects itself. Not called for an explicit fault list.
     fn draw_own_faults(_: &mut Self::Limits, _: &mut impl Choose) {}
 
-    /// Records that the seed's environment enables the codec, for checks that depend on its frame
-    /// limit. Called before the run.
-    fn note_codec(_: &mut Self::Limits) {}
-
     /// The configuration of node `id` among `nodes`.
     fn config(
         limits: &Self::Limits,
@@ -247,11 +243,8 @@ impl Entry {
 }
 
 fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
-    let mut limits = S::Limits::deserialize(&setup.limits)
+    let limits = S::Limits::deserialize(&setup.limits)
         .map_err(|error| TestbedError::at("the limits of the nodes", error))?;
-    if setup.codec || setup.environment.codec {
-        S::note_codec(&mut limits);
-    }
 
     let nodes: Vec<NodeId> = (0..case.nodes).map(NodeId).collect();
     let mut configs = Vec::with_capacity(nodes.len());

@@ -25,9 +25,6 @@ impl Responses {
         message: &Message,
     ) -> Result<(), Violation> {
         let Message::Answer(response) = message else { return Ok(()) };
-        if response.is_notice() {
-            return Ok(());
-        }
         let key = (from, to, response.attempt_id());
 
         // The network may deliver the same response twice.
