@@ -1,11 +1,16 @@
-//! Certificate expiry: the time at which a node's certificate loses its last path to the authority.
+//! Certificate expiry: the first time at which a client may reject a node's chain because of a date.
 //!
-//! The issuers in both files are removed in the order of their expiry, until the certificate no
-//! longer verifies. So a certificate that signs nothing in the chain does not count, and neither does
-//! one whose renewal, with the same name and key, is beside it.
+//! `rustls` tries every path, and ignores the dates of a trust anchor. OpenSSL is stricter, so this
+//! module follows its rules (`openssl-verification-options`):
 //!
-//! `rustls` ignores the dates of a trust anchor, but clients that use OpenSSL check them.
+//! - The *issuers* of a certificate are those with the name and the key that signed it. If the CA
+//!   file has one, those in the chain file do not count.
+//! - At any time, one issuer must be valid. So a renewal replaces an issuer unless it leaves a gap.
+//! - A client follows one valid issuer, and tries no other. So every path must hold, also in a
+//!   cross-signed chain.
+//! - A path continues from a trusted intermediate to its root, and both dates of a root count.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -13,18 +18,27 @@ use rustls::pki_types::CertificateDer;
 
 use super::x509::Fields;
 
-/// The earliest expiry in a chain, and the file that has this certificate.
+/// The index of the node's certificate.
+const OWN: usize = 0;
+
+/// A node's certificate, and every path from it to the CA file.
 #[derive(Debug)]
 pub(super) struct Expiry {
-    pub(super) time: SystemTime,
-    pub(super) file: PathBuf,
+    certificates: Vec<Certificate>,
 }
 
-/// A certificate that may have signed the node's, directly or through others.
-struct Issuer<'a> {
-    certificate: &'a CertificateDer<'a>,
-    file: &'a Path,
+#[derive(Debug)]
+struct Certificate {
     fields: Fields,
+    file: PathBuf,
+    /// Indices of its issuers. Empty at the end of a path.
+    issuers: Vec<usize>,
+}
+
+/// A certificate of either file that can be on a path.
+struct Candidate<'a> {
+    fields: Fields,
+    file: &'a Path,
     is_trusted: bool,
 }
 
@@ -32,48 +46,91 @@ struct Issuer<'a> {
 type File<'a> = (&'a Path, &'a [CertificateDer<'a>]);
 
 impl Expiry {
-    /// Finds the expiry of a valid chain. `verifies` tells whether the node's certificate is valid
-    /// with the given trust anchors and intermediates.
-    pub(super) fn find(
-        authority: File<'_>,
-        (chain_file, chain): File<'_>,
-        verifies: impl Fn(&[CertificateDer<'_>], &[CertificateDer<'_>]) -> bool,
-    ) -> Option<Self> {
+    /// Finds the paths of a chain. Returns `None` if its first certificate is malformed.
+    pub(super) fn find(authority: File<'_>, (chain_file, chain): File<'_>) -> Option<Self> {
         let (own, intermediates) = chain.split_first()?;
-        let own = Self { time: Fields::parse(own)?.not_after, file: chain_file.to_owned() };
+        let own = Candidate { fields: Fields::parse(own)?, file: chain_file, is_trusted: false };
+        let mut unused = anchored(authority, (chain_file, intermediates));
 
-        let mut issuers: Vec<_> = Issuer::all(authority, true)
-            .chain(Issuer::all((chain_file, intermediates), false))
-            .collect();
-        issuers.sort_by_key(|issuer| issuer.fields.not_after);
+        // Each certificate that is reached adds its issuers.
+        let mut reached = vec![own];
+        let mut issuers = Vec::new();
+        while let Some(subject) = reached.get(issuers.len()) {
+            let signs = |it: &Candidate<'_>| subject.fields.is_signed_by(&it.fields);
+            let has_trusted = reached.iter().chain(&unused).any(|it| it.is_trusted && signs(it));
+            let is_issuer = |it: &Candidate<'_>| it.is_trusted == has_trusted && signs(it);
 
-        let has_path = |issuers: &[Issuer<'_>], needs_root: bool| {
-            let is_anchor =
-                |it: &Issuer<'_>| it.is_trusted && (it.fields.is_self_issued || !needs_root);
-            let select = |anchors: bool| -> Vec<_> {
-                let selected = issuers.iter().filter(|it| is_anchor(it) == anchors);
-                selected.map(|it| it.certificate.clone()).collect()
-            };
-            verifies(&select(true), &select(false))
-        };
-        // OpenSSL continues from a trusted intermediate to its root, so the root counts if it is there.
-        let needs_root = has_path(&issuers, true);
-
-        let positions: Vec<usize> = (0..issuers.len()).collect();
-        let unneeded = positions.partition_point(|&it| has_path(&issuers[it + 1..], needs_root));
-        match issuers.get(unneeded) {
-            Some(needed) if needed.fields.not_after < own.time => {
-                Some(Self { time: needed.fields.not_after, file: needed.file.to_owned() })
-            }
-            _ => Some(own),
+            let mut indices: Vec<_> =
+                (0..reached.len()).filter(|&index| is_issuer(&reached[index])).collect();
+            let new: Vec<_> = unused.extract_if(.., |it| is_issuer(it)).collect();
+            indices.extend(reached.len()..reached.len() + new.len());
+            reached.extend(new);
+            issuers.push(indices);
         }
+
+        let certificates = reached.into_iter().zip(issuers).map(|(it, issuers)| Certificate {
+            fields: it.fields,
+            file: it.file.to_owned(),
+            issuers,
+        });
+        Some(Self { certificates: certificates.collect() })
+    }
+
+    /// The first time from `now` on at which a path fails, and the file with the cause. For a path
+    /// that fails now, it is the expiry of that certificate, or `now` if that is not valid yet.
+    pub(super) fn next(&self, now: SystemTime) -> (SystemTime, &Path) {
+        if let Some(cause) = self.failure_at(now) {
+            return (cause.fields.not_after.min(now), &cause.file);
+        }
+
+        let dates = self.certificates.iter().map(|it| [it.fields.not_before, it.fields.not_after]);
+        let dates: BTreeSet<SystemTime> = dates.flatten().collect();
+        let failure = dates.range(now..).find_map(|&date| Some((date, self.failure_at(date)?)));
+        let (date, cause) = failure.expect("the node's certificate is valid now, and expires");
+        (date, &cause.file)
+    }
+
+    /// An invalid certificate at which a path fails at `time`, if there is one.
+    fn failure_at(&self, time: SystemTime) -> Option<&Certificate> {
+        let is_valid = |index: &usize| self.certificates[*index].fields.is_valid_at(time);
+        let mut visited = BTreeSet::new();
+        let mut steps = vec![&[OWN][..]];
+        while let Some(choices) = steps.pop() {
+            if !choices.is_empty() && !choices.iter().any(is_valid) {
+                return self.cause(choices, time);
+            }
+            for index in choices.iter().copied().filter(is_valid) {
+                if visited.insert(index) {
+                    steps.push(&self.certificates[index].issuers);
+                }
+            }
+        }
+        None
+    }
+
+    /// Of certificates that are all invalid at `time`, the last that has expired, or else any.
+    fn cause(&self, invalid: &[usize], time: SystemTime) -> Option<&Certificate> {
+        let invalid = invalid.iter().map(|&index| &self.certificates[index]);
+        invalid.max_by_key(|it| (it.fields.not_after <= time, it.fields.not_after))
     }
 }
 
-impl<'a> Issuer<'a> {
-    fn all((file, certificates): File<'a>, is_trusted: bool) -> impl Iterator<Item = Self> {
-        certificates.iter().filter_map(move |certificate| {
-            Some(Self { certificate, file, fields: Fields::parse(certificate)?, is_trusted })
-        })
+/// The trusted certificates, and the intermediates that have a path to one of them.
+fn anchored<'a>(authority: File<'a>, intermediates: File<'a>) -> Vec<Candidate<'a>> {
+    let mut anchored = Candidate::all(authority, true);
+    let mut others = Candidate::all(intermediates, false);
+    loop {
+        let has_issuer = |it: &Candidate<'_>| {
+            anchored.iter().any(|issuer| it.fields.is_signed_by(&issuer.fields))
+        };
+        let Some(index) = others.iter().position(has_issuer) else { return anchored };
+        anchored.push(others.remove(index));
+    }
+}
+
+impl<'a> Candidate<'a> {
+    fn all((file, certificates): File<'a>, is_trusted: bool) -> Vec<Self> {
+        let parsed = certificates.iter().filter_map(|certificate| Fields::parse(certificate));
+        parsed.map(|fields| Self { fields, file, is_trusted }).collect()
     }
 }

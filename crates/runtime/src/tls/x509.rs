@@ -3,13 +3,19 @@
 use std::time::SystemTime;
 
 use x509_cert::certificate::{CertificateInner, Raw};
-use x509_cert::der::Decode;
+use x509_cert::der::{Decode, Header, Reader, SliceReader};
+use x509_cert::name::Name;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct Fields {
+    pub(super) not_before: SystemTime,
     pub(super) not_after: SystemTime,
-    /// Whether the subject is also the issuer, as in the certificate of a root CA.
-    pub(super) is_self_issued: bool,
+    subject: Name,
+    issuer: Name,
+    public_key: Vec<u8>,
+    /// The bytes that `signature` covers.
+    signed: Vec<u8>,
+    signature: Vec<u8>,
 }
 
 impl Fields {
@@ -17,11 +23,37 @@ impl Fields {
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
         // Like `rustls`, `Raw` accepts a serial number that is longer than the RFC allows.
         let certificate = CertificateInner::<Raw>::from_der(der).ok()?;
-        let signed = certificate.tbs_certificate();
+        let content = certificate.tbs_certificate();
+
+        // The signature covers the first element of the outer sequence.
+        let mut reader = SliceReader::new(der).ok()?;
+        Header::decode(&mut reader).ok()?;
+        let signed = reader.tlv_bytes().ok()?.to_vec();
+
         Some(Self {
-            not_after: signed.validity().not_after.to_system_time(),
-            is_self_issued: signed.issuer() == signed.subject(),
+            not_before: content.validity().not_before.to_system_time(),
+            not_after: content.validity().not_after.to_system_time(),
+            subject: content.subject().clone(),
+            issuer: content.issuer().clone(),
+            public_key: content.subject_public_key_info().subject_public_key.raw_bytes().to_vec(),
+            signed,
+            signature: certificate.signature().raw_bytes().to_vec(),
         })
+    }
+
+    pub(super) fn is_valid_at(&self, time: SystemTime) -> bool {
+        (self.not_before..self.not_after).contains(&time)
+    }
+
+    /// Whether `issuer` has the name and the key that signed this certificate, regardless of dates.
+    pub(super) fn is_signed_by(&self, issuer: &Self) -> bool {
+        let mut algorithms = webpki::ALL_VERIFICATION_ALGS.iter();
+        self.issuer == issuer.subject
+            && algorithms.any(|algorithm| {
+                algorithm
+                    .verify_signature(&issuer.public_key, &self.signed, &self.signature)
+                    .is_ok()
+            })
     }
 }
 
@@ -54,7 +86,7 @@ g8NAIGwuJzS3vyMCIQCIA2Lqh+eh20szxmhOznqZMZuIl00WjQ3La5YPtgOAAQ==
         let fields = Fields::parse(&der).unwrap();
         // The date is that of `openssl x509 -enddate`.
         assert_eq!(fields.not_after, SystemTime::UNIX_EPOCH + Duration::from_secs(4_952_762_991));
-        assert!(fields.is_self_issued);
+        assert!(fields.is_signed_by(&fields));
         assert!((0..der.len()).all(|len| Fields::parse(&der[..len]).is_none()));
     }
 
