@@ -28,6 +28,7 @@ mod monitor;
 mod node_handle;
 mod output_limit;
 mod parser;
+mod passwords;
 mod pause;
 mod pipeline;
 mod probes;
@@ -39,6 +40,7 @@ mod subscribers;
 mod subscriptions;
 mod warning;
 
+use std::fmt;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, PoisonError};
 use std::thread::{self, JoinHandle};
@@ -51,11 +53,11 @@ use crate::{Endpoint, Event, Member, Node, NodeConfig, Request};
 pub use event_loop::memory::{MemoryClient, MemoryServer};
 use event_loop::sockets::{SocketLoop, WAKER};
 use mailbox::{Mailbox, MailboxWriter};
+use passwords::Passwords;
 pub use probes::StartupProbes;
 pub use warning::Warning;
 
-/// The configuration of a server.
-#[derive(Debug)]
+/// The configuration of a server. `Debug` does not show the password.
 pub struct ServerConfig {
     /// The runtime's configuration: the data directory and the peer listener. Peers are added from
     /// `members`.
@@ -68,10 +70,27 @@ pub struct ServerConfig {
     pub members: Vec<Member>,
     /// The listener for clients.
     pub listener: TcpListener,
-    /// The password that clients send with `AUTH`.
+    /// The password that clients send with `AUTH`. It is also the [secret](runtime::Config::secret)
+    /// that peers must prove, so all members need the same one, and it must not be empty.
+    ///
+    /// With `None`, the server is open: anyone who reaches its ports can be a client or a peer.
     pub password: Option<String>,
     /// The maximum number of client connections.
     pub clients_max: usize,
+}
+
+impl fmt::Debug for ServerConfig {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { runtime, node, members, listener, password, clients_max } = self;
+        f.debug_struct("ServerConfig")
+            .field("runtime", runtime)
+            .field("node", node)
+            .field("members", members)
+            .field("listener", listener)
+            .field("password", &password.as_ref().map(|_| "(redacted)"))
+            .field("clients_max", clients_max)
+            .finish()
+    }
 }
 
 /// A running server: a node, and the sockets of its clients.
@@ -96,7 +115,7 @@ impl Server {
     ///
     /// Fails if the node cannot start, or the listener cannot be used.
     pub fn start(config: ServerConfig) -> Result<Self, Error> {
-        Self::launch(config, None)
+        Self::launch(config, None, None)
     }
 
     /// Like [`start`](Self::start), but serves clients over TLS. Connections between nodes have
@@ -116,10 +135,42 @@ impl Server {
     ///
     /// See [`start`](Self::start).
     pub fn start_with_tls(config: ServerConfig, tls: Tls) -> Result<Self, Error> {
-        Self::launch(config, Some(tls))
+        Self::launch(config, None, Some(tls))
     }
 
-    fn launch(config: ServerConfig, tls: Option<Tls>) -> Result<Self, Error> {
+    /// Like [`start`](Self::start), or with `tls` like [`start_with_tls`](Self::start_with_tls), but
+    /// clients and peers may also use the `previous` password. It has no effect on a server without
+    /// a password.
+    ///
+    /// To change the password without downtime, restart each node with both passwords, switch the
+    /// clients, and restart each node with only the new one.
+    ///
+    /// ```
+    /// use redis_machine::{Server, ServerConfig};
+    /// fn start(mut config: ServerConfig, new: String) -> Result<Server, runtime::Error> {
+    ///     match config.password.replace(new) {
+    ///         Some(previous) => Server::start_with_previous_password(config, previous, None),
+    ///         None => Server::start(config),
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// See [`start`](Self::start).
+    pub fn start_with_previous_password(
+        config: ServerConfig,
+        previous: String,
+        tls: Option<Tls>,
+    ) -> Result<Self, Error> {
+        Self::launch(config, Some(previous), tls)
+    }
+
+    fn launch(
+        config: ServerConfig,
+        previous: Option<String>,
+        tls: Option<Tls>,
+    ) -> Result<Self, Error> {
         let io = |error| Error::io("listen to clients")(error);
         let address = config.listener.local_addr().map_err(io)?;
         // Use the largest backlog: the clients of a failed node reconnect together, and a client
@@ -131,10 +182,16 @@ impl Server {
         let mailbox = Arc::new(Mailbox { alarm, ..Mailbox::default() });
         let writer = MailboxWriter { mailbox: Arc::clone(&mailbox), events: Vec::new() };
 
+        let password = config.password.map(|current| Passwords { current, previous });
+        let runtime = match &password {
+            Some(passwords) => passwords.protect(config.runtime),
+            None => config.runtime.open(),
+        };
+
         let mut naming = config.node.3.clone();
         naming.complete(&config.members);
         let peers = naming.endpoints.iter().filter(|peer| peer.ports().1 != 0);
-        let runtime = peers.fold(config.runtime, |runtime, peer| match peer.id() {
+        let runtime = peers.fold(runtime, |runtime, peer| match peer.id() {
             own if own == config.node.id() => runtime.advertise(peer.peer()),
             id => runtime.peer_by_name(id, peer.peer()),
         });
@@ -157,7 +214,7 @@ impl Server {
                 id: config.node.id(),
                 members: config.members,
                 naming,
-                password: config.password,
+                password,
                 clients_max: config.clients_max,
                 memory: config.node.memory(),
                 tls: tls.clone(),
@@ -288,5 +345,28 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         let _ = self.end();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testkit::sockets::listen;
+    use transport::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn debug_shows_no_password() {
+        let (id, data) = (NodeId(1), tempfile::tempdir().unwrap());
+        let config = ServerConfig {
+            runtime: runtime::Config::new("test", id, data.path(), listen()),
+            node: NodeConfig::new(raft_core::Config::new(id, [id]).unwrap()),
+            members: Vec::new(),
+            listener: listen(),
+            password: Some("sesame".into()),
+            clients_max: 1,
+        };
+        let text = format!("{config:?}");
+        assert!(text.contains("(redacted)") && !text.contains("sesame"), "{text}");
     }
 }

@@ -18,6 +18,7 @@ use super::liveness::Liveness;
 use super::mailbox::Mailbox;
 use super::monitor::Monitor;
 use super::node_handle::NodeHandle;
+use super::passwords::Passwords;
 use super::slowlog::SlowLog;
 use super::warning::Warning;
 use crate::node::Totals;
@@ -34,7 +35,7 @@ pub(super) struct Settings {
     pub(super) members: Vec<Member>,
     /// Moved to `Shared::addresses` at the start.
     pub(super) naming: Naming,
-    pub(super) password: Option<String>,
+    pub(super) password: Option<Passwords>,
     pub(super) clients_max: usize,
     pub(super) memory: Memory,
     pub(super) tls: Option<Tls>,
@@ -78,6 +79,8 @@ pub(super) struct Shared {
     clients_warned: Option<Instant>,
     /// When an HTTP request was last reported.
     pub(super) http_warned: Option<Instant>,
+    /// When a wrong password was last reported.
+    pub(super) password_warned: Option<Instant>,
 }
 
 /// An active `CLIENT PAUSE`.
@@ -120,6 +123,7 @@ impl Shared {
             missing: None,
             clients_warned: None,
             http_warned: None,
+            password_warned: None,
         }
     }
 

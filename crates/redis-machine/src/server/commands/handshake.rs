@@ -1,16 +1,18 @@
 //! `HELLO`, `AUTH` and `RESET`: authentication and protocol negotiation.
 
-use subtle::ConstantTimeEq as _;
+use std::time::{Duration, Instant};
 
 use super::info;
 use crate::server::connection::{Connection, ReplyMode};
 use crate::server::shared::Shared;
+use crate::server::warning::Warning;
 
 const BAD_NAME: &str = "ERR Client names cannot contain spaces, newlines or special characters.";
 const WRONG_PASS: &str = "WRONGPASS invalid username-password pair or user is disabled.";
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Shared {
-    pub(super) fn hello(&self, call: &[&[u8]], connection: &mut Connection) {
+    pub(super) fn hello(&mut self, call: &[&[u8]], connection: &mut Connection) {
         let protocol = match call.get(1).copied() {
             None => connection.protocol,
             Some(b"2") => 2,
@@ -79,7 +81,7 @@ impl Shared {
         replies.array(0);
     }
 
-    pub(super) fn auth(&self, call: &[&[u8]], connection: &mut Connection) {
+    pub(super) fn auth(&mut self, call: &[&[u8]], connection: &mut Connection) {
         let outcome = match &call[1..] {
             [password] => self.authenticate(None, password, connection),
             [user, password] => self.authenticate(Some(user), password, connection),
@@ -94,7 +96,7 @@ impl Shared {
     /// Authenticates the only user, `default`. If the server has no password, any password is
     /// accepted.
     fn authenticate(
-        &self,
+        &mut self,
         user: Option<&[u8]>,
         given: &[u8],
         connection: &mut Connection,
@@ -108,15 +110,25 @@ impl Shared {
                 );
             }
             None => true,
-            // A constant-time comparison, against timing attacks.
-            Some(password) => given.ct_eq(password.as_bytes()).into(),
+            Some(passwords) => passwords.accept(given),
         };
+        if !is_valid {
+            self.warn_of_wrong_password(connection);
+        }
 
         if !is_user || !is_valid {
             return Err(WRONG_PASS);
         }
         connection.is_authenticated = true;
         Ok(())
+    }
+
+    fn warn_of_wrong_password(&mut self, connection: &Connection) {
+        if self.password_warned.is_none_or(|warned| warned.elapsed() > WARNING_INTERVAL) {
+            self.password_warned = Some(Instant::now());
+            let client = connection.peer_address().ok();
+            self.mailbox.warn(Warning::WrongPassword { client });
+        }
     }
 
     /// Resets the connection to its initial state.
