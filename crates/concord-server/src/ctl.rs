@@ -12,7 +12,8 @@ pub(crate) mod error_reply;
 mod forced_recovery;
 pub(crate) mod identity;
 mod import;
-pub(crate) mod members;
+mod members;
+pub(crate) mod release;
 mod restore;
 pub(crate) mod retry;
 mod router;
@@ -214,7 +215,7 @@ impl Ctl {
         Ok(Ending::Holds)
     }
 
-    /// Connects to `--server`, and checks `--cluster-id`.
+    /// Connects to `--server`, and checks its release and `--cluster-id`.
     fn connect(&self, access: &Access) -> Result<Client, BadInput> {
         let server_error = |error: io::Error| BadInput::at(&self.server, error);
         let mut client =
@@ -226,6 +227,9 @@ impl Ctl {
                 }
                 _ => server_error(error),
             })?;
+        if !matches!(self.action, Action::Backup { .. }) {
+            release::check(&mut client).map_err(server_error)?;
+        }
         identity::expect(&mut client, self.cluster_id).map_err(server_error)?;
         Ok(client)
     }

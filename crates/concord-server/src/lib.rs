@@ -14,6 +14,7 @@ pub use ctl::Ctl;
 
 mod environment;
 mod journal;
+mod password;
 mod program;
 
 mod serve;

@@ -9,6 +9,7 @@ mod listener;
 mod local;
 mod member;
 mod notices;
+mod passwords;
 mod peers;
 mod tls;
 mod topology;
@@ -24,16 +25,18 @@ use std::time::Duration;
 
 use advice::Contacts;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use passwords::Passwords;
 use redis_machine::{Eviction, Member, NodeConfig, Server, ServerConfig, StartupProbes};
 use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
 use tls::Certificates;
 use topology::{Local, Topology};
 
-use crate::ctl::access::{Access, read_password};
+use crate::ctl::access::Access;
 use crate::ctl::identity;
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};
+use crate::password::Secret;
 use crate::program;
 use crate::say::note;
 
@@ -125,12 +128,12 @@ pub struct Serve {
     /// Cluster name. Nodes with another name are rejected.
     #[arg(long, value_name = "NAME", default_value = "concord")]
     cluster: String,
-    /// File with the password that clients must send with AUTH.
-    #[arg(long, value_name = "FILE")]
-    password_file: Option<PathBuf>,
+    #[command(flatten)]
+    passwords: passwords::Files,
     #[command(flatten)]
     tls: tls::Files,
-    /// Allow a non-loopback address without a password.
+    /// Allow a non-loopback address without a password. Anyone who reaches the node can then read
+    /// and write all keys.
     #[arg(long)]
     open: bool,
     /// Maximum number of client connections.
@@ -233,14 +236,14 @@ impl Serve {
         // Invalid files must be detected before the node joins.
         let certificates = Certificates::read(&self.tls, reload)?;
         let tls = certificates.tls();
-        let password = read_password(self.password_file.as_deref())?;
+        let passwords = self.passwords.read()?;
         if !self.await_network(&certificates, stop) {
             return Ok(Ending::Holds);
         }
 
         let http = self.listen_for_http()?;
         let probes = http.as_ref().map(StartupProbes::start).transpose()?;
-        let Some(prepared) = self.prepare(&certificates, stop)? else {
+        let Some(prepared) = self.prepare(&certificates, &passwords, stop)? else {
             return Ok(Ending::Holds);
         };
         let Prepared { topology, local, clients, links, mut bootstrap } = prepared;
@@ -265,20 +268,22 @@ impl Serve {
             runtime = bootstrap.configure(runtime);
         }
 
+        let expose = |password: Secret| password.expose().to_owned();
         let config = ServerConfig {
             runtime,
             node: self.node_config(&topology)?.naming(naming.clone()),
             members: members.clone(),
             listener: clients,
-            password,
+            password: passwords.current.map(expose),
             clients_max: self.clients(),
         };
         let mut contacts = Contacts::new(naming);
         let exit_error =
             |error: &Error, contacts: &Contacts| self.exit_error(error, &topology.own, contacts);
-        let server = match tls {
-            Some(tls) => Server::start_with_tls(config, tls.clone()),
-            None => Server::start(config),
+        let server = match (passwords.previous.map(expose), tls.cloned()) {
+            (Some(previous), tls) => Server::start_with_previous_password(config, previous, tls),
+            (None, Some(tls)) => Server::start_with_tls(config, tls),
+            (None, None) => Server::start(config),
         };
         let server = server.map_err(|error| exit_error(&error, &contacts))?;
         let mut admitted = bootstrap.map(|bootstrap| self.admitted(bootstrap, own.id));
@@ -354,7 +359,8 @@ impl Serve {
 
     /// The credentials with which this node is a client of other members.
     fn access(&self, tls: Option<&Tls>) -> Result<Access, BadInput> {
-        Ok(Access::read(self.password_file.as_deref(), None)?.with_node_tls(tls))
+        let Passwords { current, previous } = self.passwords.read()?;
+        Ok(Access::of_node(current, previous, tls))
     }
 
     /// Determines the topology, and binds the ports. Returns `None` if a signal interrupts the wait
@@ -362,6 +368,7 @@ impl Serve {
     fn prepare(
         &self,
         certificates: &Certificates<'_>,
+        passwords: &Passwords,
         stop: &AtomicBool,
     ) -> Result<Option<Prepared>, BadInput> {
         let tls = certificates.tls();
@@ -383,7 +390,7 @@ impl Serve {
         drop(listener::listen(local.bound.client_address)?);
         let links = self.listen_for_peers(&local)?;
         let Some((topology, bootstrap)) =
-            self.bootstrap(names, &local, &links, certificates, stop)?
+            self.bootstrap(names, &local, &links, certificates, passwords, stop)?
         else {
             return Ok(None);
         };

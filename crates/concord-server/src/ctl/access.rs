@@ -9,7 +9,9 @@ use runtime::{Stream, Tls, TlsClient};
 
 use super::address::resolve;
 use super::client::Client;
+use super::error_reply::Code;
 use crate::exit::BadInput;
+use crate::password::Secret;
 
 /// The default read and write timeout.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -20,7 +22,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) struct Access {
     /// An ACL user other than the default one.
     user: Option<String>,
-    password: Option<String>,
+    password: Option<Secret>,
+    /// For a member that has not been restarted with `password` yet.
+    previous_password: Option<Secret>,
     tls: Option<TlsClient>,
     /// The certificates of this node, which take the place of `tls` and can be reloaded.
     node_tls: Option<Tls>,
@@ -34,20 +38,23 @@ impl Access {
         password: Option<&Path>,
         authority: Option<&Path>,
     ) -> Result<Self, BadInput> {
-        let tls = authority.map(TlsClient::read).transpose();
-        let password = read_password(password)?;
-        Ok(Self {
-            user: None,
-            password,
-            tls: tls.map_err(BadInput::new)?,
-            node_tls: None,
-            tls_name: None,
-        })
+        Self::of_node(Secret::read(password)?, None, None).with_authority(authority)
     }
 
-    /// Trusts the CA that this node has at the time of each connection.
-    pub(crate) fn with_node_tls(self, tls: Option<&Tls>) -> Self {
-        Self { node_tls: tls.cloned(), ..self }
+    /// The access of a node to other members. It trusts the CA that the node has at the time of each
+    /// connection.
+    pub(crate) fn of_node(
+        password: Option<Secret>,
+        previous_password: Option<Secret>,
+        tls: Option<&Tls>,
+    ) -> Self {
+        let node_tls = tls.cloned();
+        Self { user: None, password, previous_password, tls: None, node_tls, tls_name: None }
+    }
+
+    /// Enables TLS if a file with a CA certificate is given.
+    pub(crate) fn with_authority(self, file: Option<&Path>) -> Result<Self, BadInput> {
+        Ok(Self { tls: file.map(TlsClient::read).transpose().map_err(BadInput::new)?, ..self })
     }
 
     /// Enables TLS if a file is given. Its certificates are trusted as CAs, or as pinned server
@@ -58,7 +65,7 @@ impl Access {
 
     /// Sets the user, and the password unless a file gave one.
     pub(super) fn with_login(self, user: Option<String>, password: Option<String>) -> Self {
-        Self { user, password: self.password.or(password), ..self }
+        Self { user, password: self.password.or(password.map(Secret::from)), ..self }
     }
 
     /// Verifies the certificate at this address against another name, if there is one.
@@ -82,9 +89,7 @@ impl Access {
                     stream.set_write_timeout(Some(TIMEOUT))?;
                     stream.set_nodelay(true)?;
                     let mut client = Client::new(Stream::connect(stream, tls.as_ref(), host)?);
-                    if let Some(password) = &self.password {
-                        client.authenticate(self.user.as_deref(), password)?;
-                    }
+                    self.authenticate(&mut client)?;
                     return Ok(client);
                 }
                 Err(error) => last = error,
@@ -92,18 +97,15 @@ impl Access {
         }
         Err(last)
     }
-}
 
-/// Reads the password from a file, if one is given.
-pub(crate) fn read_password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
-    let Some(file) = file else {
-        return Ok(None);
-    };
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    if password.is_empty() {
-        return Err(BadInput::at(file.display(), "the password is empty"));
+    fn authenticate(&self, client: &mut Client) -> io::Result<()> {
+        let Some(password) = &self.password else { return Ok(()) };
+        let mut send = |it: &Secret| client.authenticate(self.user.as_deref(), it.expose());
+        match (send(password), &self.previous_password) {
+            (Err(error), Some(previous)) if Code::of(&error) == Some(Code::WrongPassword) => {
+                send(previous)
+            }
+            (outcome, _) => outcome,
+        }
     }
-    Ok(Some(password.to_owned()))
 }

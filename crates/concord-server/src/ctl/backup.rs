@@ -60,8 +60,7 @@ fn catch_up(node: &mut Client) -> io::Result<bool> {
     Ok(false)
 }
 
-/// Takes the snapshot on the leader. This is the fallback if the queried node lags, has diverged,
-/// or runs an earlier release.
+/// Takes the snapshot on the leader. This is the fallback if the queried node lags or has diverged.
 fn begin_at_leader(client: &mut Client, router: &Router<'_>) -> io::Result<Client> {
     let start = Instant::now();
     loop {

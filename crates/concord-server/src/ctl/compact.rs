@@ -7,7 +7,7 @@ use std::io::{self, Error};
 use std::time::{Duration, Instant};
 
 use super::client::Client;
-use super::error_reply::{Code, ErrorReply};
+use super::error_reply::Code;
 use super::members::{Entry, members};
 use super::retry::{PAUSE, is_retryable};
 use super::router::Router;
@@ -43,9 +43,6 @@ fn compact(router: &Router<'_>, member: &Entry) -> io::Result<String> {
                 Some(("pending", pending)) => pending.clone_into(&mut index),
                 _ => return Err(Error::other(format!("unexpected response: {reply}"))),
             },
-            Err(error) if ErrorReply::is_unknown_subcommand(&error) => {
-                return Err(Error::other("its release cannot compact on request: upgrade it"));
-            }
             Err(error)
                 if Code::of(&error) == Some(Code::DiskFull)
                     && begin.elapsed() < FULL_DISK_TIMEOUT => {}

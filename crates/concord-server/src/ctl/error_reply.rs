@@ -17,6 +17,8 @@ pub(crate) enum Code {
     DiskFull,
     TryAgain,
     Unknown,
+    /// `WRONGPASS`.
+    WrongPassword,
 }
 
 impl ErrorReply {
@@ -46,6 +48,7 @@ impl Code {
             "MISCONF" => Some(Self::DiskFull),
             "TRYAGAIN" => Some(Self::TryAgain),
             "UNKNOWN" => Some(Self::Unknown),
+            "WRONGPASS" => Some(Self::WrongPassword),
             _ => None,
         }
     }

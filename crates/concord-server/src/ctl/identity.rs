@@ -12,7 +12,7 @@ use transport::Process;
 
 use super::client::Client;
 use super::error_reply::ErrorReply;
-use super::stopped;
+use super::{release, stopped};
 use crate::exit::{BadInput, Ending};
 use crate::program;
 use crate::say::say;
@@ -25,11 +25,10 @@ pub(crate) fn parse(text: &str) -> Result<NonZeroU64, String> {
     id.ok_or_else(|| "expected 16 hexadecimal digits, not all zero".to_owned())
 }
 
-/// Returns a server's cluster ID, or `None` if the cluster is new or the server runs an earlier
-/// release.
+/// Returns a server's cluster ID, or `None` if the cluster is new.
 pub(crate) fn of(client: &mut Client) -> io::Result<Option<NonZeroU64>> {
     match client.request_text(&["CLUSTER", "ID"]) {
-        Err(error) if ErrorReply::is_unknown_subcommand(&error) => Ok(None),
+        Err(error) if ErrorReply::is_unknown_subcommand(&error) => Err(release::too_old()),
         reply => Ok(parse(&reply?).ok()),
     }
 }

@@ -43,6 +43,7 @@ use super::access::Access;
 use super::client::Client;
 use super::retry;
 use crate::exit::{BadInput, Ending};
+use crate::password::Secret;
 use crate::program;
 use crate::say::{log, say};
 use progress::Progress;
@@ -73,7 +74,7 @@ Examples:
 Exit codes: 0 all was copied, 1 some keys were not, 2 the import did not finish."))]
 pub(super) struct Import {
     /// The source: `redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE]`, or `rediss://` for TLS.
-    url: String,
+    url: Secret,
     /// File with the source's password. Other users can see a password in the URL.
     #[arg(long, value_name = "FILE")]
     source_password_file: Option<PathBuf>,
@@ -96,7 +97,7 @@ struct Run {
 
 impl Import {
     pub(super) fn run(&self, client: Client) -> Result<Ending, BadInput> {
-        let url = Url::parse(&self.url, self.source_password_file.is_some());
+        let url = Url::parse(self.url.expose(), self.source_password_file.is_some());
         let url = url.map_err(|error| BadInput::at("the URL", error))?;
         let name = url.to_string();
         let source = self.connect(url)?;

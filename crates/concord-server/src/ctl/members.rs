@@ -13,12 +13,10 @@ use crate::program;
 
 /// A line of `CLUSTER NODES`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Entry {
-    pub(crate) node: u32,
+pub(super) struct Entry {
+    pub(super) node: u32,
     /// The address for clients.
-    pub(crate) address: String,
-    /// The port for peers.
-    pub(crate) peer_port: u16,
+    pub(super) address: String,
 }
 
 impl Entry {
@@ -26,7 +24,7 @@ impl Entry {
 
     /// A member that only a relay can reach.
     pub(super) fn without_address(node: u32) -> Self {
-        Self { node, address: Self::NO_ADDRESS.into(), peer_port: 0 }
+        Self { node, address: Self::NO_ADDRESS.into() }
     }
 
     pub(super) fn has_address(&self) -> bool {
@@ -55,7 +53,7 @@ pub(super) fn nodes(info: &BTreeMap<String, String>, field: &str) -> Vec<u32> {
 }
 
 /// The members whose addresses a node knows.
-pub(crate) fn listed(client: &mut Client) -> io::Result<Vec<Entry>> {
+pub(super) fn listed(client: &mut Client) -> io::Result<Vec<Entry>> {
     let text = client.request_text(&["CLUSTER", "NODES"])?;
     let entries: Option<Vec<Entry>> = text.lines().map(parse).collect();
     let entries = entries.filter(|entries| !entries.is_empty());
@@ -143,8 +141,8 @@ fn await_leader(client: &mut Client, router: &Router<'_>, known: &[Entry]) -> io
 fn parse(line: &str) -> Option<Entry> {
     let mut words = line.split(' ');
     let node = u32::from_str_radix(words.next()?.get(32..)?, 16).ok()?;
-    let (address, peer_port) = words.next()?.split_once('@')?;
-    Some(Entry { node, address: address.to_owned(), peer_port: peer_port.parse().ok()? })
+    let (address, _) = words.next()?.split_once('@')?;
+    Some(Entry { node, address: address.to_owned() })
 }
 
 #[cfg(test)]
@@ -154,7 +152,7 @@ mod tests {
     #[test]
     fn parses_cluster_nodes_line() {
         let line = "000000000000000000000000000000000000000a [::1]:6379@7379 myself,master - 0 0 1 connected 0-16383";
-        let expected = Entry { node: 10, address: "[::1]:6379".into(), peer_port: 7379 };
+        let expected = Entry { node: 10, address: "[::1]:6379".into() };
         assert_eq!(parse(line), Some(expected));
         assert_eq!(parse("é"), None);
     }

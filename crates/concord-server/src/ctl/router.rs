@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use super::access::Access;
 use super::address::resolve;
 use super::client::Client;
-use super::error_reply::{Code, ErrorReply};
+use super::error_reply::Code;
 use super::identity;
 use super::members::{Entry, listed};
 use super::retry::PAUSE;
@@ -82,11 +82,7 @@ impl<'a> Router<'a> {
         };
 
         if self.is_forwarded || !entry.has_address() {
-            // Earlier releases do not support relaying.
-            let is_earlier = ErrorReply::is_unknown_subcommand;
-            return relayed().or_else(|first| {
-                direct().map_err(|second| if is_earlier(&first) { second } else { first })
-            });
+            return relayed().or_else(|first| direct().map_err(|_| first));
         }
         match direct() {
             // A node that hangs would make the relay wait too.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | unreachable, disk full, an unwritable `identity`, or a lost segment | the node's own `INFO` |
 //! | no leader | no node reports that role; if a majority responds, not within [`LAG_MAX`] either |
-//! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
+//! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`] |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
 //! | unfinished join or replacement | it does not vote, or the leader lists it as a learner. A replacement counts as a learner once the node that it replaces is removed |
@@ -23,6 +23,7 @@ use transport::NodeId;
 
 use super::client::{Client, info};
 use super::members::{Entry, members, nodes};
+use super::release;
 use super::router::Router;
 use crate::exit::Ending;
 use crate::program;
@@ -50,7 +51,7 @@ const CLOCK_DIFFERENCE_MAX: f64 = 2.0;
 #[derive(Debug, Default)]
 struct NodeInfo {
     info: BTreeMap<String, String>,
-    /// Its clock minus this machine's, in seconds. `None` if its release does not report the time.
+    /// Its clock minus this machine's, in seconds. `None` if the reply lacks the time.
     clock: Option<f64>,
 }
 
@@ -110,7 +111,7 @@ pub(super) fn run(
     let versions = rows.iter().filter_map(|row| {
         let info = &row.response.as_ref().ok()?.info;
         let versions = |name| number(info, name).and_then(|versions| versions.try_into().ok());
-        Some((row.entry.node, versions("raft_rules_known"), versions("raft_rules")))
+        Some((row.entry.node, versions("raft_rules_known")?, versions("raft_rules")?))
     });
     let versions: Vec<_> = versions.collect();
     if is_json {
@@ -257,10 +258,8 @@ fn settle(rows: &mut [Row], applied: u64, fetch: impl Fn(&Entry) -> io::Result<N
         for row in &mut *rows {
             let Ok(NodeInfo { info, .. }) = &row.response else { continue };
             row.behind = applied.saturating_sub(number(info, "raft_applied_index").unwrap_or(0));
-            if info.contains_key("raft_is_ready") {
-                let own = problems.iter().filter(|(node, _)| node.0 == row.entry.node);
-                row.health = own.map(|&(_, problem)| problem).collect();
-            }
+            let own = problems.iter().filter(|(node, _)| node.0 == row.entry.node);
+            row.health = own.map(|&(_, problem)| problem).collect();
         }
         if !rows.iter().any(is_pending) || begin.elapsed() >= LAG_MAX {
             return;
@@ -312,11 +311,11 @@ fn number(info: &BTreeMap<String, String>, name: &str) -> Option<u64> {
 
 /// Names the members that need an upgrade, because they block a newer cluster version or do not
 /// support the active one. Each member comes with the newest version that it supports and its
-/// active version. A release without cluster versions reports neither.
-fn upgrade_notice(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
-    let newest = members.iter().filter_map(|&(_, known, _)| known).max()?;
-    let active = members.iter().filter_map(|&(.., active)| active).max()?;
-    let outdated = members.iter().filter(|&&(_, known, _)| known.unwrap_or(0) < newest);
+/// active version.
+fn upgrade_notice(members: &[(u32, u32, u32)]) -> Option<String> {
+    let newest = members.iter().map(|&(_, known, _)| known).max()?;
+    let active = members.iter().map(|&(.., active)| active).max()?;
+    let outdated = members.iter().filter(|&&(_, known, _)| known < newest);
     let outdated: Vec<String> = outdated.map(|(node, ..)| node.to_string()).collect();
     let nodes = outdated.join(", ");
     (!outdated.is_empty()).then(|| match active < newest {
@@ -334,6 +333,8 @@ impl NodeInfo {
         let lines = text.lines().filter_map(|line| line.split_once(':'));
         let mut info: BTreeMap<String, String> =
             lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        release::check_info(&info)?;
+
         let clock = number(&info, "server_time_usec").map(|time| time as f64 / 1e6 - middle);
         let keys = info.get("db0").and_then(|db| db.strip_prefix("keys="));
         let keys = keys.and_then(|keys| keys.split(',').next());
@@ -410,15 +411,18 @@ mod tests {
     use crate::ctl::access::Access;
 
     fn row(node: u32, role: &str, applied: &str, clock: f64, more: (&str, &str)) -> Row {
-        let entry = Entry { node, address: "127.0.0.1:1".into(), peer_port: 2 };
+        let entry = Entry { node, address: "127.0.0.1:1".into() };
         let info = [
             ("raft_role", role),
             ("raft_current_term", "3"),
             ("raft_applied_index", applied),
             ("raft_is_voter", "1"),
+            ("raft_is_ready", "1"),
             more,
         ];
-        let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let links = (1..=5).map(|peer| (format!("link_n{peer}"), "up".to_owned()));
+        let info = info.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let info = links.chain(info).collect();
         Row::new(entry, Ok(NodeInfo { info, clock: Some(clock) }))
     }
 
@@ -448,23 +452,14 @@ mod tests {
     #[test]
     fn reports_unready_unlinked_and_unlisted_members() {
         let access = Access::read(None, None).expect("no files");
-        let row = |node, role, fields: &[(&str, &str)]| {
-            let mut row = row(node, role, "10", 0.0, ("link_n1", "up"));
-            let fields = fields.iter().map(|&(name, value)| (name.into(), value.into()));
-            row.response.as_mut().unwrap().info.extend(fields);
-            row
-        };
         let mut rows = vec![
-            row(1, "leader", &[("raft_is_ready", "1"), ("raft_members", "1,2,3,4,5")]),
-            row(2, "follower", &[("raft_is_ready", "0"), ("raft_readiness", "no leader")]),
-            row(
-                3,
-                "follower",
-                &[("raft_is_ready", "1"), ("link_n2", "up"), ("link_n4", "refused")],
-            ),
-            // An earlier release.
-            row(4, "follower", &[("link_n2", "up")]),
+            row(1, "leader", "10", 0.0, ("raft_members", "1,2,3,4,5")),
+            row(2, "follower", "10", 0.0, ("raft_is_ready", "0")),
+            row(3, "follower", "10", 0.0, ("link_n4", "refused")),
+            row(4, "follower", "10", 0.0, ("disk_full", "0")),
         ];
+        let unready = &mut rows[1].response.as_mut().unwrap().info;
+        unready.insert("raft_readiness".into(), "no leader".into());
 
         find_problems(&mut rows, &Router::direct(&access));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
@@ -527,14 +522,12 @@ mod tests {
 
     #[test]
     fn upgrade_notice_lists_outdated_nodes() {
-        let old = |node| (node, None, None);
-        assert_eq!(upgrade_notice(&[old(1), old(2)]), None);
-        let text = upgrade_notice(&[old(1), (2, Some(1), Some(0)), old(3)]).unwrap();
+        assert_eq!(upgrade_notice(&[(1, 8, 8), (2, 8, 8)]), None);
+        let text = upgrade_notice(&[(1, 8, 8), (2, 9, 8), (3, 8, 8)]).unwrap();
         assert!(text.ends_with("upgraded: 1, 3"), "{text}");
-        assert_eq!(upgrade_notice(&[(1, Some(1), Some(1)), (2, Some(1), Some(1))]), None);
-        let text = upgrade_notice(&[(1, Some(1), Some(1)), old(4)]).unwrap();
+        let text = upgrade_notice(&[(1, 9, 9), (4, 8, 8)]).unwrap();
         assert!(
-            text.starts_with("these nodes do not support cluster version 1")
+            text.starts_with("these nodes do not support cluster version 9")
                 && text.ends_with(": 4"),
             "{text}"
         );

@@ -11,7 +11,6 @@ use runtime::{Error, StoppedLog};
 use transport::{NodeId, Warning};
 
 use super::{PAUSE, Serve, join, member};
-use crate::ctl::access::Access;
 use crate::ctl::client::Client;
 use crate::ctl::{identity, volume};
 use crate::exit::BadInput;
@@ -254,7 +253,7 @@ impl Serve {
     }
 
     fn client(&self, server: &str) -> Option<Client> {
-        let access = Access::read(self.password_file.as_deref(), self.tls.authority());
+        let access = self.access(None).and_then(|it| it.with_authority(self.tls.authority()));
         access.ok()?.connect(server).ok()
     }
 
@@ -286,12 +285,12 @@ impl Serve {
         let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
         let server = server.unwrap_or_else(|| "HOST:PORT".to_owned());
 
-        let file = self.password_file.as_deref().map(Path::display);
-        let password = file.map(|file| format!(" --password-file {file}"));
-        let password = password.unwrap_or_default();
-        let all = self.tls.options().into_iter();
-        let all = all.map(|(option, file)| format!(" {option} {}", file.display()));
-        let tls: Vec<String> = all.collect();
+        // Of each group of options, `ctl` takes only the first.
+        let text = |(option, file): (&str, &Path)| format!(" {option} {}", file.display());
+        let passwords: Vec<String> = self.passwords.options().into_iter().map(text).collect();
+        let password = passwords.first().map_or("", String::as_str);
+        let passwords = passwords.concat();
+        let tls: Vec<String> = self.tls.options().into_iter().map(text).collect();
         let authority = tls.first().map_or("", String::as_str);
         let tls = tls.concat();
 
@@ -306,7 +305,7 @@ impl Serve {
         let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
         let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
-            "{program} serve --join {server} {addresses} --data {new}{cluster}{id}{password}{tls}"
+            "{program} serve --join {server} {addresses} --data {new}{cluster}{id}{passwords}{tls}"
         );
 
         let substitutions = [
@@ -342,6 +341,9 @@ pub(super) fn with_steps(warning: &Warning, data: &Path) -> String {
             ),
             _ => format!("{warning}. The option is --cluster-id"),
         },
+        "wrong-secret" => {
+            format!("{warning}. The secret is the password: check --password-file on both nodes")
+        }
         "segment-missing" => format!(
             "{warning}. Save the data with `{0} ctl backup`. If this lasts, make room and run `{0} ctl compact`",
             program::name()

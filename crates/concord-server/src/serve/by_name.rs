@@ -8,6 +8,7 @@ use redis_machine::{Endpoint, Server};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
 use transport::NodeId;
 
+use super::passwords::Passwords;
 use super::tls::Certificates;
 use super::topology::{Local, Topology};
 use super::{Serve, advice, member};
@@ -55,6 +56,7 @@ impl Serve {
         local: &Local,
         links: &TcpListener,
         certificates: &Certificates<'_>,
+        passwords: &Passwords,
         stop: &AtomicBool,
     ) -> Result<Option<(Topology, Bootstrap)>, BadInput> {
         let peer = |text: &str| {
@@ -71,6 +73,7 @@ impl Serve {
             peer,
         )?
         .on_warning(move |warning| log!("warning: {}", advice::with_steps(&warning, &data)));
+        bootstrap = passwords.protect(bootstrap);
         if let Some(id) = self.cluster_id {
             bootstrap = bootstrap.cluster_id(id);
         }

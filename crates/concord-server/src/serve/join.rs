@@ -17,6 +17,7 @@
 //! - A node that has an ID starts without its contact.
 //! - A node with `joined = true` sends none of these commands, so a removed node does not rejoin.
 //! - A join never modifies a data directory or a cluster that is known to have another cluster ID.
+//! - A join needs the password twice: the contact requires `AUTH`, and every peer link its proof.
 
 mod promotion;
 mod saved;
@@ -32,13 +33,12 @@ use saved::Saved;
 pub(super) use saved::{file, read_toml};
 
 use super::tls::Certificates;
-use super::topology::{Local, Topology};
+use super::topology::Topology;
 use super::{Serve, boot, member};
 use crate::ctl::client::Client;
 use crate::ctl::error_reply::Code;
-use crate::ctl::identity;
-use crate::ctl::members::{Entry, listed};
 use crate::ctl::retry::is_transient;
+use crate::ctl::{identity, release};
 use crate::exit::BadInput;
 
 impl Serve {
@@ -63,8 +63,9 @@ impl Serve {
         let attempt = || {
             certificates.poll_and_log(Some((own, local.resolved.peer_address.ip())));
             let mut client = access.connect(contact)?;
+            release::check(&mut client)?;
             identity::expect(&mut client, self.cluster_id)?;
-            Ok((identity::of(&mut client)?, reserve(&mut client, own, &local)?))
+            Ok((identity::of(&mut client)?, reserve(&mut client, own)?))
         };
         let outcome = boot::wait(stop, || match attempt() {
             Err(error) if is_transient(&error) && !is_replaced() => {
@@ -76,7 +77,7 @@ impl Serve {
         if is_replaced() {
             return Err(BadInput::at(self.data.display(), runtime::Error::Deleted));
         }
-        let (cluster_id, topology) = outcome.map_err(|error| at_contact(contact, error))?;
+        let (cluster_id, topology) = outcome.map_err(|error| at_contact(contact, &error))?;
 
         let is_remote = |it: &Endpoint| {
             member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
@@ -85,7 +86,7 @@ impl Serve {
             && topology.members.iter().any(is_remote)
         {
             let error = "the other members cannot reach 127.0.0.1: give --advertise";
-            return Err(at_contact(contact, error));
+            return Err(at_contact(contact, &io::Error::other(error)));
         }
 
         Saved { contact: Some(contact.to_owned()), cluster_id, has_joined: false }
@@ -102,7 +103,7 @@ impl Serve {
             // No cluster depends on this node yet, so it is safe to exit because of a wrong option.
             let client = access.connect(contact);
             return match client.and_then(|mut it| identity::expect(&mut it, self.cluster_id)) {
-                Err(error) if !is_transient(&error) => Err(at_contact(contact, error)),
+                Err(error) if !is_transient(&error) => Err(at_contact(contact, &error)),
                 _ => Ok(()),
             };
         }
@@ -111,7 +112,7 @@ impl Serve {
         // member.
         let is_original = match &saved.contact {
             Some(original) => original == contact,
-            // Earlier releases did not record the contact.
+            // A `node.toml` of an earlier release may lack the contact.
             None => saved.has_joined,
         };
         let wanted = match self.cluster_id {
@@ -140,8 +141,12 @@ impl Serve {
     }
 }
 
-fn at_contact(contact: &str, error: impl std::fmt::Display) -> BadInput {
-    BadInput::at(format_args!("--join {contact}"), error)
+fn at_contact(contact: &str, error: &io::Error) -> BadInput {
+    let hint = match Code::of(error) {
+        Some(Code::WrongPassword) => " The cluster has another password: check --password-file.",
+        _ => "",
+    };
+    BadInput::at(format_args!("--join {contact}"), format_args!("{error}{hint}"))
 }
 
 /// Whether a directory has a segment of a write-ahead log. Opening the log could repair it.
@@ -152,28 +157,10 @@ fn has_log(data: &Path) -> bool {
 }
 
 /// Obtains a node ID and the membership from a member.
-fn reserve(client: &mut Client, own: &Endpoint, local: &Local) -> io::Result<Topology> {
-    let mut reserve = |client_address: &str, peer_address: &str| {
-        client.request_text(&["CLUSTER", "JOIN", client_address, peer_address])
-    };
-    let number = match reserve(own.client(), own.peer()) {
-        // The log accepts host names from cluster version 5 on, and this node then records its
-        // name. Until then, peers without its address reply over the connections that it opens.
-        Err(error) if Code::of(&error) == Some(Code::Generic) && local.needs_name => {
-            reserve("0.0.0.0:0", "0.0.0.0:0")
-        }
-        Err(error) if Code::of(&error) == Some(Code::Generic) && own.member().is_none() => {
-            let resolved = Endpoint::from(local.resolved);
-            reserve(resolved.client(), resolved.peer())
-        }
-        number => number,
-    }?;
+fn reserve(client: &mut Client, own: &Endpoint) -> io::Result<Topology> {
+    let number = client.request_text(&["CLUSTER", "JOIN", own.client(), own.peer()])?;
+    let addresses = client.request_text(&["CLUSTER", "ADDRESSES"])?;
 
-    // Earlier releases list their members only by IP address.
-    let addresses = client.request_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
-        let line = |it: &Entry| format!("{}={}@{}\n", it.node, it.address, it.peer_port);
-        listed(client).map(|members| members.iter().map(line).collect())
-    })?;
     let mut all: Vec<Endpoint> = Vec::new();
     for text in format!("{number}={own}\n{addresses}").lines() {
         let member = member::parse(text).map_err(|error| io::Error::other(error.to_string()))?;

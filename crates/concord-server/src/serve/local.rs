@@ -153,10 +153,7 @@ fn node_command(serve: &Serve, id: u32, count: u32) -> Result<Command, BadInput>
         let port = u32::from(serve.port()) + member - 1;
         command.arg("--member").arg(format!("{member}=127.0.0.1:{port}"));
     }
-    if let Some(file) = &serve.password_file {
-        command.arg("--password-file").arg(file);
-    }
-    for (option, file) in serve.tls.options() {
+    for (option, file) in serve.passwords.options().into_iter().chain(serve.tls.options()) {
         command.arg(option).arg(file);
     }
     Ok(command)
@@ -184,7 +181,8 @@ mod tests {
     fn each_option_is_forwarded_consumed_or_rejected() {
         let parser = Serve::augment_args(clap::Command::new("serve"));
         let line = "serve --local 1 --cluster-id 5f3a9c0e7b1d2486 --memory-max 1G --password-file p \
-                    --snapshot-entries 9 --tls-ca a --tls-cert c --tls-key k";
+                    --previous-password-file o --snapshot-entries 9 --tls-ca a --tls-cert c \
+                    --tls-key k";
         let matches = parser.clone().try_get_matches_from(line.split(' ')).unwrap();
         let command = node_command(&Serve::from_arg_matches(&matches).unwrap(), 1, 1).unwrap();
 

@@ -33,7 +33,7 @@ pub(super) struct Local {
     /// Where the node listens.
     pub(super) bound: Member,
     /// Whether the node is known by its name alone.
-    pub(super) needs_name: bool,
+    needs_name: bool,
 }
 
 impl Local {
@@ -151,7 +151,8 @@ impl Serve {
             })?,
         };
 
-        if !bound.client_address.ip().is_loopback() && self.password_file.is_none() && !self.open {
+        let has_password = self.passwords.current().is_some();
+        if !bound.client_address.ip().is_loopback() && !has_password && !self.open {
             return Err(BadInput::at(
                 bound.client_address,
                 "other machines can reach this address: give --password-file, or --open to serve them without one",

@@ -91,7 +91,7 @@ impl<'a> Watch<'a> {
         }
 
         for refusal in runtime.refusals() {
-            // A rejected node of an earlier release does not exit, and retries every second.
+            // A supervisor may restart a rejected node, which is then rejected again.
             if !self.refusals.contains(&refusal) {
                 self.journal.warn(format_args!("{refusal}; its messages are refused"));
                 self.refusals.push(refusal);

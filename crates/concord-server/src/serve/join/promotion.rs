@@ -12,8 +12,8 @@ use super::Saved;
 use crate::ctl::access::Access;
 use crate::ctl::client::Client;
 use crate::ctl::error_reply::Code;
-use crate::ctl::identity;
 use crate::ctl::retry::{PAUSE, is_transient};
+use crate::ctl::{identity, release};
 use crate::exit::BadInput;
 use crate::program;
 use crate::say::{log, note};
@@ -103,6 +103,7 @@ impl Promotion {
 
     fn attempt(&mut self, server: &str) -> Result<(), Failure> {
         let mut client = self.access.connect(server).map_err(Failure::Unavailable)?;
+        release::check(&mut client).map_err(Failure::Unavailable)?;
         identity::expect(&mut client, self.cluster_id).map_err(Failure::Unavailable)?;
 
         let node = self.topology.own.id().0.to_string();
