@@ -37,7 +37,7 @@ pub(crate) struct Args {
     /// Compile the programs without running them, as the CI step `compat` does.
     #[arg(long)]
     no_run: bool,
-    /// Only test rolling upgrades from this earlier `concord` binary, in every node order.
+    /// Only test upgrades from this earlier `concord` or `concord-server` binary.
     #[arg(long, value_name = "PATH", conflicts_with = "no_run")]
     binary: Option<PathBuf>,
 }

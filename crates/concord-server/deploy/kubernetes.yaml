@@ -79,6 +79,7 @@ spec:
                     app.kubernetes.io/name: concord
       containers:
         - name: concord
+          # From a release before 0.2.0, a rollout would hang: first scale to 0, as the guide says.
           image: concord-server
           imagePullPolicy: IfNotPresent
           args: [serve]

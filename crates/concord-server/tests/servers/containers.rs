@@ -10,14 +10,15 @@ mod clients;
 mod engine;
 mod files;
 
-use std::fs;
+use std::fs::{self, File};
 use std::net::SocketAddr;
+use std::process::Stdio;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use runtime::TlsClient;
 
-use crate::harness::{wait_for, write_certificates};
+use crate::harness::{earlier_binary, wait_for, write_certificates};
 use clients::{Clients, PASSWORD};
 use engine::{Engine, Pod, is_inside};
 use files::{Manifest, Spec};
@@ -65,6 +66,42 @@ impl Scenario<'_> {
         }
         self.settle("a rolling restart");
         assert_eq!(self.ids(pods), ids);
+    }
+
+    /// Replaces a pod with one that cannot link to the others, so that a rollout waits for ever.
+    fn stall_rollout(&mut self, pod: &Spec) {
+        self.engine.pod(pod).terminate();
+        self.engine.delete(pod);
+        self.create(std::slice::from_ref(pod));
+
+        let writes = self.clients.writes.load(Relaxed);
+        self.engine.wait("the upgrade step in the log, and writes at the others", |engine| {
+            engine.pods().last().is_some_and(|pod| pod.log().contains("stop all nodes"))
+                && self.clients.writes.load(Relaxed) >= writes + 10
+        });
+        let pod = self.engine.pod(pod);
+        assert!(pod.is_live() && !pod.is_ready());
+    }
+
+    /// Runs the guide's scripts for a copy and for a rollback, in a pod that has the volume.
+    fn save_and_restore_volume(&mut self, pod: &Spec) {
+        let mut idle = pod.clone();
+        idle.entrypoint = vec!["sleep".into()];
+        idle.arguments = vec!["infinity".into()];
+        let archive = self.engine.path().join("volume.tar");
+        let stray = self.engine.path().join(&pod.volume.0).join("stray.log");
+
+        self.engine.create(&idle);
+        let pod = self.engine.pod(&idle);
+        let saved = pod.run_script(files::upgrade_script("save"), Stdio::null());
+        fs::write(&archive, saved).expect("a file");
+        fs::write(&stray, "").expect("a file");
+        pod.run_script(
+            files::upgrade_script("restore"),
+            File::open(archive).expect("a file").into(),
+        );
+        assert!(!stray.exists());
+        self.engine.delete(&idle);
     }
 
     fn lose_volume(&mut self, pod: &Spec) {
@@ -181,13 +218,8 @@ fn engine_with_password(directory: &str) -> Engine {
     engine
 }
 
-#[test]
-fn stateful_set_survives_restarts_volume_loss_and_scaling() {
-    let mut manifest = Manifest::read();
-    if !is_inside() {
-        return;
-    }
-
+/// An engine with the secrets of the manifest, and clients that trust its CA.
+fn kubernetes(manifest: &Manifest) -> (Engine, Clients) {
     let engine = engine_with_password("concord-password");
     let certificates = engine.path().join("concord-tls");
     fs::create_dir(&certificates).expect("a directory");
@@ -196,7 +228,17 @@ fn stateful_set_survives_restarts_volume_loss_and_scaling() {
         &[format!("*.{}", manifest.domain()), manifest.client_name()],
     );
     let authority = TlsClient::read(certificates.join("ca.crt")).expect("a CA");
-    let clients = Clients::new(Some((authority, manifest.client_name())));
+    (engine, Clients::new(Some((authority, manifest.client_name()))))
+}
+
+#[test]
+fn stateful_set_survives_restarts_volume_loss_and_scaling() {
+    let mut manifest = Manifest::read();
+    if !is_inside() {
+        return;
+    }
+
+    let (engine, clients) = kubernetes(&manifest);
     let initial = &manifest.pods();
 
     Scenario::run(engine, &clients, |scenario| {
@@ -229,6 +271,38 @@ fn stateful_set_survives_restarts_volume_loss_and_scaling() {
         scenario.apply(&manifest);
         pods[manifest.pods().len()..].iter().for_each(|pod| scenario.engine.delete_volume(pod));
         scenario.settle("5 to 3");
+    });
+}
+
+#[test]
+#[ignore = "needs the binary of 0.1.7: see `cargo xtask compat --binary`"]
+fn stateful_set_upgrades_after_stalled_rollout() {
+    let release = earlier_binary().expect("CONCORD_OLD names no earlier binary");
+    let mut manifest = Manifest::read();
+    if !is_inside() {
+        return;
+    }
+
+    let (engine, clients) = kubernetes(&manifest);
+    let new = manifest.pods();
+    let with_release = |pod: &Spec| Spec { release: Some(release.clone()), ..pod.clone() };
+    let old: Vec<Spec> = new.iter().map(with_release).collect();
+
+    Scenario::run(engine, &clients, |scenario| {
+        scenario.bootstrap(&old);
+        let ids = scenario.ids(&old);
+        scenario.stall_rollout(&new[2]);
+
+        manifest.follow_upgrade_step(1);
+        scenario.engine.terminate_all();
+        scenario.apply(&manifest);
+        assert!(scenario.engine.pods().is_empty());
+        old.iter().for_each(|pod| scenario.save_and_restore_volume(pod));
+
+        manifest.follow_upgrade_step(3);
+        scenario.apply(&manifest);
+        scenario.settle("the upgrade");
+        assert_eq!(scenario.ids(&new), ids);
     });
 }
 

@@ -1,11 +1,9 @@
 //! `serve --join` with a contact that fails, and on the wrong data directory.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
 
-use crate::harness::{Node, Outcome, Site, ctl_until, run, wait_for, wait_for_reply};
+use crate::harness::{Node, Outcome, Site, ctl_until, files, run, wait_for, wait_for_reply};
 
 fn options(site: &Site, node: usize, contact: u16) -> [String; 3] {
     [
@@ -45,11 +43,6 @@ fn pair(site: &Site) -> [Node; 2] {
     let two = join(site, 2, site.ports[0]);
     two.wait("is a member", Node::log);
     [one, with_cluster_id(two)]
-}
-
-fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(directory).expect("a directory").flatten().map(|file| file.path());
-    paths.map(|path| (path.clone(), fs::read(path).expect("a file"))).collect()
 }
 
 #[test]

@@ -10,6 +10,8 @@ mod cluster_identity;
 mod compaction;
 mod containers;
 mod divergence;
+#[cfg(unix)]
+mod earlier_release;
 mod guides;
 mod handover;
 mod harness;
@@ -27,6 +29,8 @@ mod lost_files;
 mod operators;
 #[cfg(unix)]
 mod ordinary_day;
+#[cfg(unix)]
+mod passwords;
 mod recovery;
 #[cfg(unix)]
 mod renewal;

@@ -52,7 +52,8 @@ pub(super) fn is_inside() -> bool {
         return false;
     }
 
-    let mut command = isolated(format!("{NETWORK}\nexec \"$0\" --exact --nocapture \"$1\""));
+    let mut command =
+        isolated(format!("{NETWORK}\nexec \"$0\" --exact --include-ignored --nocapture \"$1\""));
     command.arg(std::env::current_exe().expect("the test binary"));
     let output = command.arg(std::thread::current().name().expect("a test")).output();
     let output = output.expect("unshare");
@@ -137,6 +138,13 @@ impl Engine {
         self.pods.retain(|pod| pod.ip != ip);
     }
 
+    /// [Terminates](Pod::terminate) all pods at once.
+    pub(super) fn terminate_all(&mut self) {
+        let begin = Instant::now();
+        self.pods.iter().for_each(Pod::send_sigterm);
+        self.pods.iter_mut().for_each(|pod| pod.await_termination(begin));
+    }
+
     pub(super) fn delete_volume(&self, spec: &Spec) {
         fs::remove_dir_all(self.path().join(&spec.volume.0)).expect("a volume");
     }
@@ -182,7 +190,15 @@ impl Pod {
     /// Sends SIGTERM, after which the container must exit with code 0 within its grace period.
     pub(super) fn terminate(&mut self) {
         let begin = Instant::now();
+        self.send_sigterm();
+        self.await_termination(begin);
+    }
+
+    fn send_sigterm(&self) {
         shell(&format!("kill -TERM $(cat '{}')", self.file("pid").display()));
+    }
+
+    fn await_termination(&mut self, begin: Instant) {
         assert_eq!(self.wait_for_exit(), 0, "{}", self.spec.host);
         assert!(begin.elapsed() < self.spec.grace, "{} exceeded its grace period", self.spec.host);
     }
@@ -196,6 +212,14 @@ impl Pod {
     /// Runs a command with the container's files, variables and network.
     pub(super) fn exec(&self, argv: &[String]) -> Output {
         self.command(argv, "exec").output().expect("nsenter")
+    }
+
+    /// Runs a shell script like [`exec`](Self::exec), and returns its output. It must succeed.
+    pub(super) fn run_script(&self, script: &str, input: Stdio) -> Vec<u8> {
+        let mut command = self.command(&["sh", "-c", script].map(String::from), "exec");
+        let output = command.stdin(input).output().expect("nsenter");
+        assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+        output.stdout
     }
 
     pub(super) fn log(&self) -> String {
@@ -234,8 +258,9 @@ impl Pod {
 
     /// The command for a container. It writes its process ID to the file with the suffix `record`.
     fn command(&self, argv: &[String], record: &str) -> Command {
-        let Spec { host, binary, user, volume, secrets, .. } = &self.spec;
-        let mut mounts = format!("attach '{SERVER}' {binary}\nattach {host}.hosts /etc/hosts\n");
+        let Spec { host, binary, release, user, volume, secrets, .. } = &self.spec;
+        let release = release.as_deref().unwrap_or_else(|| SERVER.as_ref()).display();
+        let mut mounts = format!("attach '{release}' {binary}\nattach {host}.hosts /etc/hosts\n");
         for (name, path) in secrets.iter().chain([volume]) {
             mounts += &format!("attach {name} {path}\n");
         }

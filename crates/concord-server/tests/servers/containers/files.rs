@@ -1,6 +1,7 @@
 //! Parsers for the files in `deploy/`. They support only the features that those files use, and
 //! panic on any other.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_norway::Value;
@@ -23,6 +24,8 @@ pub(super) struct Spec {
     pub(super) name: String,
     /// The path of the binary in the image.
     pub(super) binary: String,
+    /// The file at that path, if it is not the binary under test.
+    pub(super) release: Option<PathBuf>,
     pub(super) user: String,
     pub(super) entrypoint: Vec<String>,
     pub(super) arguments: Vec<String>,
@@ -108,6 +111,16 @@ pub(super) fn compose() -> Vec<Spec> {
     file["services"].as_mapping().expect("services").iter().map(service).collect()
 }
 
+/// The script in a shell variable of the guide's upgrade.
+pub(super) fn upgrade_script(variable: &str) -> &'static str {
+    let (_, rest) = upgrade_guide().split_once(&format!("$ {variable}='")).expect("the variable");
+    rest.split('\'').next().expect("a script")
+}
+
+fn upgrade_guide() -> &'static str {
+    GUIDE.split_once("\n## Upgrading from a release before 0.2.0").expect("the section").1
+}
+
 /// The objects of the Kubernetes manifest.
 pub(super) struct Manifest {
     set: Value,
@@ -138,6 +151,7 @@ impl Manifest {
             set["spec"]["persistentVolumeClaimRetentionPolicy"].is_null(),
             "claims are retained"
         );
+        assert!(set["spec"]["updateStrategy"].is_null(), "a rollout replaces one pod at a time");
         assert_eq!(set["spec"]["template"]["spec"]["enableServiceLinks"], false);
 
         // A slow command blocks the leader and then the followers. The Service must outlast both.
@@ -156,6 +170,14 @@ impl Manifest {
         let replicas: u64 = replicas.expect("an edit of the manifest").parse().expect("a number");
         assert_eq!(commands.next(), Some("kubectl apply -f kubernetes.yaml"));
         self.set["spec"]["replicas"] = replicas.into();
+    }
+
+    /// Edits the manifest as this step of the guide's upgrade says.
+    pub(super) fn follow_upgrade_step(&mut self, number: u32) {
+        let step = upgrade_guide().lines().rfind(|line| line.starts_with(&format!("{number}. ")));
+        let mut texts = step.expect("the step").split('`');
+        let replicas = texts.find_map(|text| text.strip_prefix("replicas: ")?.parse::<u64>().ok());
+        self.set["spec"]["replicas"] = replicas.expect("an edit of the manifest").into();
     }
 
     /// The pods that the controller keeps once this manifest is applied.

@@ -41,8 +41,26 @@ pub(crate) fn wait_for_reply(port: u16, command: &str, text: &str) {
 
 /// Sends a command, and retries until there is a leader.
 pub(crate) fn call(port: u16, args: &[&str]) -> Vec<String> {
+    call_through(|| Client::connect(port), args)
+}
+
+/// Like [`call`], with a password.
+#[cfg(unix)]
+pub(crate) fn call_as(port: u16, password: &str, args: &[&str]) -> Vec<String> {
+    call_through(|| log_in(port, password), args)
+}
+
+/// Connects, and sends a password. If that is wrong, later commands get an error.
+#[cfg(unix)]
+pub(crate) fn log_in(port: u16, password: &str) -> Option<Client> {
+    let mut client = Client::connect(port)?;
+    client.call_lines(&["AUTH", "default", password])?;
+    Some(client)
+}
+
+fn call_through(connect: impl Fn() -> Option<Client>, args: &[&str]) -> Vec<String> {
     for _ in 0..300 {
-        let reply = Client::connect(port).and_then(|mut client| client.call_lines(args));
+        let reply = connect().and_then(|mut client| client.call_lines(args));
         match reply {
             Some(lines) if !lines[0].starts_with("-CLUSTERDOWN") => return lines,
             _ => std::thread::sleep(std::time::Duration::from_millis(50)),

@@ -12,6 +12,8 @@ use super::{Process, SERVER, expect, request, reserve_port, send};
 pub(crate) struct Site {
     root: TempDir,
     pub(crate) ports: [u16; 3],
+    /// The binary of the nodes that start from now on.
+    pub(crate) binary: PathBuf,
 }
 
 impl Site {
@@ -20,7 +22,7 @@ impl Site {
     }
 
     pub(crate) fn in_dir(root: TempDir) -> Self {
-        Self { root, ports: [(); 3].map(|()| reserve_port()) }
+        Self { root, ports: [(); 3].map(|()| reserve_port()), binary: SERVER.into() }
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -39,7 +41,8 @@ impl Site {
         options: &[&str],
         variables: &[(&str, &str)],
     ) -> Node {
-        let (mut command, log) = (Command::new(SERVER), self.path().join(format!("{name}.txt")));
+        let log = self.path().join(format!("{name}.txt"));
+        let mut command = Command::new(&self.binary);
         command.arg("serve").args(options).envs(variables.iter().copied()).current_dir(self.path());
         Node { process: Process::start(&mut command, &log), port, log }
     }
