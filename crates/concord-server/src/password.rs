@@ -44,6 +44,9 @@ impl fmt::Debug for Secret {
 #[cfg(test)]
 mod tests {
     use clap::{Args, FromArgMatches};
+    use redis_machine::{NodeConfig, ServerConfig};
+    use testkit::sockets::listen;
+    use transport::NodeId;
 
     use crate::Ctl;
     use crate::ctl::access::Access;
@@ -58,7 +61,17 @@ mod tests {
         let matches = parser.get_matches_from(["ctl", "import", "redis://:sesame@old"]);
         let ctl = Ctl::from_arg_matches(&matches).unwrap();
 
-        for text in [format!("{access:?}"), format!("{ctl:?}")] {
+        let id = NodeId(1);
+        let server = ServerConfig {
+            runtime: runtime::Config::new("test", id, "data", listen()),
+            node: NodeConfig::new(raft_core::Config::new(id, [id]).unwrap()),
+            members: Vec::new(),
+            listener: listen(),
+            password: Some("sesame".into()),
+            clients_max: 1,
+        };
+
+        for text in [format!("{access:?}"), format!("{ctl:?}"), format!("{server:?}")] {
             assert!(text.contains("(redacted)") && !text.contains("sesame"), "{text}");
         }
     }

@@ -71,9 +71,11 @@ pub struct ServerConfig {
     /// The listener for clients.
     pub listener: TcpListener,
     /// The password that clients send with `AUTH`. It is also the [secret](runtime::Config::secret)
-    /// that peers must prove, so all members need the same one, and it must not be empty.
+    /// that peers must prove, unless `runtime` has one. So all members need the same password, and
+    /// it must not be empty.
     ///
-    /// With `None`, the server is open: anyone who reaches its ports can be a client or a peer.
+    /// With `None`, the server is open: anyone who reaches its ports can be a client, and also a
+    /// peer unless `runtime` has a secret or TLS.
     pub password: Option<String>,
     /// The maximum number of client connections.
     pub clients_max: usize,
@@ -185,7 +187,7 @@ impl Server {
         let password = config.password.map(|current| Passwords { current, previous });
         let runtime = match &password {
             Some(passwords) => passwords.protect(config.runtime),
-            None => config.runtime.open(),
+            None => config.runtime.open_to_anyone(),
         };
 
         let mut naming = config.node.3.clone();
@@ -345,28 +347,5 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         let _ = self.end();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use testkit::sockets::listen;
-    use transport::NodeId;
-
-    use super::*;
-
-    #[test]
-    fn debug_shows_no_password() {
-        let (id, data) = (NodeId(1), tempfile::tempdir().unwrap());
-        let config = ServerConfig {
-            runtime: runtime::Config::new("test", id, data.path(), listen()),
-            node: NodeConfig::new(raft_core::Config::new(id, [id]).unwrap()),
-            members: Vec::new(),
-            listener: listen(),
-            password: Some("sesame".into()),
-            clients_max: 1,
-        };
-        let text = format!("{config:?}");
-        assert!(text.contains("(redacted)") && !text.contains("sesame"), "{text}");
     }
 }

@@ -456,7 +456,7 @@ mod tests {
             row(1, "leader", "10", 0.0, ("raft_members", "1,2,3,4,5")),
             row(2, "follower", "10", 0.0, ("raft_is_ready", "0")),
             row(3, "follower", "10", 0.0, ("link_n4", "refused")),
-            row(4, "follower", "10", 0.0, ("disk_full", "0")),
+            row(4, "follower", "10", 0.0, ("link_n3", "refused")),
         ];
         let unready = &mut rows[1].response.as_mut().unwrap().info;
         unready.insert("raft_readiness".into(), "no leader".into());
@@ -464,7 +464,8 @@ mod tests {
         find_problems(&mut rows, &Router::direct(&access));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         let unlisted = "does not answer: its address is unknown";
-        assert_eq!(problems, ["", "not ready: no leader", "no link to node 4", "", unlisted]);
+        let unready = "not ready: no leader";
+        assert_eq!(problems, ["", unready, "no link to node 4", "no link to node 3", unlisted]);
     }
 
     #[test]

@@ -342,7 +342,7 @@ pub(super) fn with_steps(warning: &Warning, data: &Path) -> String {
             _ => format!("{warning}. The option is --cluster-id"),
         },
         "wrong-secret" => {
-            format!("{warning}. The secret is the password: check --password-file on both nodes")
+            format!("{warning}. On both nodes, check --password-file and --cluster")
         }
         "segment-missing" => format!(
             "{warning}. Save the data with `{0} ctl backup`. If this lasts, make room and run `{0} ctl compact`",

@@ -1,8 +1,7 @@
 //! The password: only nodes that know it become members, and it can be changed without downtime.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::harness::{
     Node, Outcome, Server, Site, TLS_OPTIONS, Writers, call_as, ctl, ctl_until, files, free_ports,
@@ -47,15 +46,10 @@ fn await_health(site: &Site, options: &[&str]) -> usize {
     status.lines().count()
 }
 
-/// The files in which the members record their cluster and their peers.
-fn identities(site: &Site) -> Vec<BTreeMap<PathBuf, Vec<u8>>> {
-    let is_log = |path: &Path| path.extension().is_some_and(|it| it == "log");
-    let of = |port: &u16| {
-        let mut files = files(&site.path().join(port.to_string()));
-        files.retain(|path, _| !is_log(path));
-        files
-    };
-    site.ports.iter().map(of).collect()
+/// The file `member` of each member, in which it records the nodes that it has met.
+fn bootstrap_states(site: &Site) -> [String; 3] {
+    let read = |port| fs::read_to_string(site.path().join(format!("{port}/member")));
+    site.ports.map(|port| read(port).expect("a file"))
 }
 
 /// Starts a cluster with the old password, and a node that has its addresses and the `outsider`
@@ -66,7 +60,7 @@ fn assert_outsider_stays_out(site: &Site, shared: &[&str], outsider: &[&str], fo
     let for_ctl = [&["--password-file", &old], for_ctl].concat();
     assert_eq!(await_health(site, &for_ctl), 3);
     members.iter().for_each(|it| it.wait("would found a second cluster", Node::log));
-    let before = identities(site);
+    let before = bootstrap_states(site);
 
     let port = reserve_port();
     let mut outsider = by_name(site, port, &[outsider, shared].concat());
@@ -79,18 +73,19 @@ fn assert_outsider_stays_out(site: &Site, shared: &[&str], outsider: &[&str], fo
     assert!(outsider.is_running() && outsider.request("GET card").is_empty());
     assert!(outsider.probe("/ready").contains(" 503 "));
     let stored = files(&site.path().join(port.to_string()));
-    assert!(stored.values().all(Vec::is_empty), "{:?}", stored.keys());
+    let is_from_start = |file: &PathBuf| file.ends_with("lock") || file.ends_with("member");
+    assert!(stored.keys().all(is_from_start), "{:?}", stored.keys());
 
     assert_eq!(await_health(site, &for_ctl), 3);
-    assert!(identities(site) == before, "a member has recorded something");
+    assert_eq!(bootstrap_states(site), before);
     for node in members.iter().chain([&outsider]) {
         let output = node.log() + &node.probe("/metrics");
         assert!(!output.contains("sesame"), "{output}");
     }
 
-    // Only the password has kept it out.
+    // Only the password has kept it out, and the cluster has not allocated an ID for it.
     drop(outsider);
-    by_name(site, port, &[WITH_OLD, shared].concat()).wait("is a member", Node::log);
+    by_name(site, port, &[WITH_OLD, shared].concat()).wait("node 4 is a member", Node::log);
 }
 
 #[test]
@@ -168,10 +163,11 @@ fn member_with_wrong_password_is_cut_off_until_corrected() {
 
 #[test]
 fn local_cluster_takes_passwords_from_configuration_file() {
-    let (site, port) = (site(), free_ports());
+    let site = site();
+    let port = free_ports();
     let options = "local = 2\npassword-file = \"new\"\nprevious-password-file = \"old\"\n";
     fs::write(site.path().join("node.toml"), options).expect("a file");
-    let server = Server::start(site.path(), &["--config=node.toml", &format!("--port={port}")]);
+    let mut server = Server::start(site.path(), &["--config=node.toml", &format!("--port={port}")]);
     server.wait_for_line("connect to any of them");
     assert_eq!(call_as(port, OLD, &["SET", "card", "4111"]), ["+OK"]);
     assert_eq!(call_as(port + 1, NEW, &["GET", "card"]), ["$4", "4111"]);
@@ -180,6 +176,7 @@ fn local_cluster_takes_passwords_from_configuration_file() {
     let own = format!("--advertise=127.0.0.1:{}", site.ports[0]);
     let outsider = site.serve("outsider", site.ports[0], &[&list, &own, "--data=outsider"], &[]);
     outsider.wait("another secret", Node::log);
+    assert_eq!(server.terminate(), Some(0));
 }
 
 #[test]
