@@ -68,6 +68,10 @@ impl Access {
         }
     }
 
+    pub(crate) const fn has_secret(&self) -> bool {
+        self.secret.is_some()
+    }
+
     pub(crate) fn keys(&self) -> Keys {
         Keys { current: self.secret.unwrap_or_default(), previous: self.previous_secret }
     }

@@ -112,8 +112,9 @@ impl Tls {
     /// The earliest expiry time among this node's certificate, its intermediates and the authority
     /// that signs them, or `None` if they never expire.
     ///
-    /// Other certificates in the files do not count. If an issuer was renewed with the same name and
-    /// key, and both certificates are present, the later one counts.
+    /// Every path of a cross-signed chain counts, and other certificates in the files do not. An
+    /// issuer does not count if a renewal with the same name and key is valid by the time that it
+    /// expires. While an issuer is not valid yet, the result is the current time.
     #[must_use]
     pub fn expires(&self) -> Option<SystemTime> {
         self.configs().peers.expiry().map(|(time, _)| time)

@@ -40,6 +40,12 @@ pub enum Warning {
         /// The number of connected clients.
         clients: usize,
     },
+    /// A client, or a node that wants to join, sent a wrong password. Reported at most once a
+    /// minute.
+    WrongPassword {
+        /// The address of the client, if it was still connected.
+        client: Option<SocketAddr>,
+    },
 }
 
 impl Warning {
@@ -65,6 +71,13 @@ impl fmt::Display for Warning {
                     write!(f, "at {client} ")?;
                 }
                 f.write_str("sent an HTTP request, perhaps for a web page that tries to write here: its connection was closed")
+            }
+            Self::WrongPassword { client } => {
+                f.write_str("a client or a joining node ")?;
+                if let Some(client) = client {
+                    write!(f, "at {client} ")?;
+                }
+                f.write_str("sent a wrong password")
             }
             Self::Subscriber { client } => {
                 f.write_str("a subscriber ")?;
