@@ -59,9 +59,9 @@ fn golden_hashes_of_one_seed() {
 
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
-        "raft": "b8c27f0c79ae97a5"
-        "paxos": "51b015f1598f0e46"
-        "strong": "2756297868cd1cf0"
+        "raft": "d2437f80fb3970ee"
+        "paxos": "4cd8c06be42295e5"
+        "strong": "abb6e9aab51ee2f4"
         "eventual": "a9c03269e119bfa6"
         "snapshot": "1c4768260826dcd4"
     "#]]
