@@ -261,6 +261,9 @@ impl Serve {
         if let Some(tls) = tls {
             runtime = runtime.tls(tls.clone());
         }
+        if self.open {
+            runtime = runtime.open_to_anyone();
+        }
         if let Some(id) = self.cluster_id {
             runtime = runtime.cluster_id(id);
         }

@@ -74,8 +74,8 @@ pub struct ServerConfig {
     /// that peers must prove, unless `runtime` has one. So all members need the same password, and
     /// it must not be empty.
     ///
-    /// With `None`, the server is open: anyone who reaches its ports can be a client, and also a
-    /// peer unless `runtime` has a secret or TLS.
+    /// With `None`, anyone who reaches `listener` can be a client. A peer listener beyond loopback
+    /// then needs a secret, TLS or [`open_to_anyone`](runtime::Config::open_to_anyone) in `runtime`.
     pub password: Option<String>,
     /// The maximum number of client connections.
     pub clients_max: usize,
@@ -187,7 +187,7 @@ impl Server {
         let password = config.password.map(|current| Passwords { current, previous });
         let runtime = match &password {
             Some(passwords) => passwords.protect(config.runtime),
-            None => config.runtime.open_to_anyone(),
+            None => config.runtime,
         };
 
         let mut naming = config.node.3.clone();

@@ -74,6 +74,9 @@ impl Serve {
         )?
         .on_warning(move |warning| log!("warning: {}", advice::with_steps(&warning, &data)));
         bootstrap = passwords.protect(bootstrap);
+        if self.open {
+            bootstrap = bootstrap.open_to_anyone();
+        }
         if let Some(id) = self.cluster_id {
             bootstrap = bootstrap.cluster_id(id);
         }

@@ -51,8 +51,7 @@ impl Files {
 impl Passwords {
     /// Gives the passwords to a bootstrap, which talks to peers before the server starts.
     pub(super) fn protect(&self, mut bootstrap: Bootstrap) -> Bootstrap {
-        // Without a password, the node listens on loopback or has `--open`.
-        let Some(current) = &self.current else { return bootstrap.open_to_anyone() };
+        let Some(current) = &self.current else { return bootstrap };
         bootstrap = bootstrap.secret(current.expose());
         if let Some(previous) = &self.previous {
             bootstrap = bootstrap.previous_secret(previous.expose());
