@@ -128,6 +128,7 @@ where
             messages,
             events: Vec::new(),
         };
+        sim.network.syncs_each_record = true;
         sim.set_sync_delay(0);
         sim.act(|_| Ok(()));
         sim

@@ -13,7 +13,7 @@
 mod links;
 mod queue;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use std::{fmt, iter};
@@ -46,8 +46,8 @@ pub struct Network<P: Recover, M = ()> {
     /// The messages in flight, by arrival time and sequence number.
     pub in_flight: BTreeMap<(Time, u64), Envelope<P::Message>>,
     messages_sent: u64,
-    /// When the fsyncs in progress end.
-    syncs: BTreeMap<NodeId, Time>,
+    /// When the fsyncs in progress end, earliest first.
+    syncs: BTreeMap<NodeId, VecDeque<Time>>,
     /// The random number generator that drives all faults.
     pub random: Seeded,
     /// Nodes that take no step. Messages to them are queued.
@@ -60,6 +60,9 @@ pub struct Network<P: Recover, M = ()> {
     pub repeat_per_mille: u64,
     /// The duration of an fsync, if the cluster does not sync at once. With `None`, disks hang.
     pub sync_after: Option<Duration>,
+    /// Whether each record has its own fsync. Otherwise an fsync also covers the records that are
+    /// written while it runs.
+    pub syncs_each_record: bool,
     simultaneous_events: u32,
 }
 
@@ -131,6 +134,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
             loss_per_mille: 0,
             repeat_per_mille: 0,
             sync_after: None,
+            syncs_each_record: false,
             simultaneous_events: 0,
         }
     }
@@ -209,6 +213,10 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
                 self.propagate(envelope);
             }
             Event::Arrival => self.deliver_first(),
+            Event::Sync(id) if self.syncs_each_record => {
+                self.syncs.entry(id).or_default().pop_front();
+                self.act(|cluster| cluster.sync_first(id, 1));
+            }
             Event::Sync(id) => self.sync(id),
             Event::Timer(id) => self.act(|cluster| cluster.wake(id)),
         }
@@ -323,8 +331,12 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
             return;
         };
         for (&id, node) in self.cluster.nodes() {
-            if node.disk().unsynced() > 0 {
-                self.syncs.entry(id).or_insert(self.cluster.now() + duration);
+            let ends = self.syncs.entry(id).or_default();
+            let unsynced = node.disk().unsynced();
+            if self.syncs_each_record {
+                ends.resize(unsynced, self.cluster.now() + duration);
+            } else if unsynced > 0 && ends.is_empty() {
+                ends.push_back(self.cluster.now() + duration);
             }
         }
     }
@@ -353,7 +365,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         let ends = ends.map(|(time, id)| (time, Event::Transmitted(id)));
         let arrival = self.in_flight.keys().next().map(|&(time, _)| (time, Event::Arrival));
         let syncs = self.syncs.iter().filter(|(id, _)| is_active(id));
-        let syncs = syncs.map(|(&id, &time)| (time, Event::Sync(id)));
+        let syncs = syncs.filter_map(|(&id, ends)| Some((*ends.front()?, Event::Sync(id))));
         let nodes = self.nodes().iter().filter(|(id, _)| is_active(id));
         let timers = nodes
             .filter_map(|(&id, node)| Some((node.deadline()?.max(self.now()), Event::Timer(id))));
