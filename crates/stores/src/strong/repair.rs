@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | a member lacks a tombstone of the leader | it missed the delete | it stores the tombstones of each `Purge` |
 //! | the leader lacks a tombstone of a member | it missed the delete, or the member could not drop it | the member writes back the tombstones that have outlived [`AGE_INTERVALS`] |
-//! | a member still has a candidate of its latest purge | `PurgeEnd` is lost, or yet to come | the member sends `PurgeEndRequest`; if the purge has ended, the leader repeats `PurgeEnd` |
+//! | a member still has a candidate of its latest purge | `PurgeEnd` is lost, or yet to come | the member repeats `PurgeHeld`, and sends `PurgeEndRequest`; if the purge has ended, the leader repeats `PurgeEnd` |
 //! | the receiver of a tombstone has a newer version | the sender missed a write | the receiver writes that version back |
 //!
 //! A *write-back* is an update that belongs to no operation, and gets no response. It carries its
@@ -121,6 +121,8 @@ impl Store {
         }
         if awaits_end {
             let purge = self.replica.purges.entered;
+            // The purge may still wait for this member's response.
+            cx.send(leader, Message::PurgeHeld { purge, places: self.purge.held() });
             cx.send(leader, Message::PurgeEndRequest { purge });
         }
     }

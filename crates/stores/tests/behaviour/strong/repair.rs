@@ -96,6 +96,28 @@ fn only_leader_repeats_end_of_completed_purge() {
     assert_eq!(cluster.inject(NODES[2], NODES[1], request()).unwrap(), []);
 }
 
+/// The leader never repeats its request, so only the members can complete the purge.
+#[test]
+fn member_repeats_lost_response_to_purge() {
+    let mut cluster = with_disks(10, |_| tombstones(NODES[0], 1));
+    cluster.wake(NODES[0]).unwrap();
+    while !cluster.wire.is_empty() {
+        cluster.wire.retain(|it| !matches!(it.message, Message::PurgeHeld { .. }));
+        if !cluster.wire.is_empty() {
+            cluster.deliver(0).unwrap();
+        }
+    }
+
+    for _ in 0..100 {
+        cluster.advance(INTERVAL);
+        for member in &NODES[1..] {
+            cluster.wake(*member).unwrap();
+        }
+        cluster.settle().unwrap();
+    }
+    assert_eq!(keys(&cluster), [0; 3]);
+}
+
 /// No replica has room for a tombstone of another, and all restart while they are over the limit.
 #[test]
 fn full_replicas_recover() {
