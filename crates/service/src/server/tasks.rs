@@ -289,6 +289,13 @@ impl Server {
         true
     }
 
+    /// Whether this node's configuration lists every member. That of a joining node lists no peer.
+    fn has_only_initial_members(&self) -> bool {
+        let initial = self.settings.raft.voters();
+        let members = self.replica.raft().members();
+        members.is_some_and(|members| members.ids().iter().all(|id| initial.contains(id)))
+    }
+
     /// Whether writes wait, because a new cluster is about to reach the version of this build.
     fn holds_writes(&self, now: Time) -> bool {
         let tables = self.machine().tables();
@@ -420,7 +427,9 @@ impl Server {
             Some(Outcome::Opened(session)) => {
                 // A new cluster starts at version 1. A write that is logged before the version rises
                 // would keep the results of that version, including its bugs.
-                if matches!(task.call, Call::Propose(Action::Open(Open { previous: 0, .. }))) {
+                let is_first_session =
+                    matches!(task.call, Call::Propose(Action::Open(Open { previous: 0, .. })));
+                if is_first_session && self.has_only_initial_members() {
                     self.writes_wait_until = cx.now() + version_wait(&self.settings.limits);
                 }
                 (self.session, self.resume_at) = (Some(session), Some(cx.now()));

@@ -127,6 +127,20 @@ fn rollback_works_until_version_is_raised() {
 }
 
 #[test]
+fn new_member_does_not_wait_for_withheld_version() {
+    let mut test = Test::led_by_first(on_request::<Old>);
+    IDS.into_iter().chain([SPARE]).for_each(|node| test.restart_with(on_request::<New>(node)));
+    test.run(5 * SECOND);
+    assert_eq!(test.call(IDS[0], Operation::Add(SPARE, "n4:1".into())), Ok(0));
+    test.run(SECOND / 2);
+
+    let began = test.cluster.now();
+    assert_eq!(test.call(SPARE, increment(false)), Ok(1));
+    assert!(test.cluster.now() < began + SECOND / 2);
+    assert_eq!(test.status(SPARE).version, 1);
+}
+
+#[test]
 fn stale_read_waits_for_index_or_timeout() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[2]]);
