@@ -19,11 +19,10 @@ impl Passwords {
     /// Makes the peers of a node prove one of the passwords.
     pub(super) fn protect(&self, mut config: runtime::Config) -> runtime::Config {
         // A bootstrap passes its keys on, and their derivation is slow.
-        if config.has_secret() {
-            return config;
+        // An empty password is passed on too, to be rejected.
+        if !config.has_secret() || self.current.is_empty() {
+            config = config.secret(&self.current);
         }
-
-        config = config.secret(&self.current);
         if let Some(previous) = &self.previous {
             config = config.previous_secret(previous);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use raft_core::{Batch, Record};
 use redis_machine::{Calls, Command, Event, Message, Node, NodeConfig, Refusal, Request, Verdict};
 use transport::cluster::Cluster;
+use transport::environment::Managed;
 use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 const ONE: NodeId = NodeId(1);
@@ -76,10 +77,17 @@ impl Harness {
             true => Command { calls: Calls::new([&["SET", "balance", balance][..]]), ..*command },
             false => command.clone(),
         };
+        self.rewrite_log(node, change);
+        self.cluster.restart(node).unwrap();
+        self.run(1);
+    }
+
+    /// Stops a node, and changes the commands in its log.
+    fn rewrite_log(&mut self, node: NodeId, change: impl Fn(&Command) -> Command) {
         let records = self.cluster.nodes()[&node].disk().durable().iter();
         let records = records.map(|stored| match &stored.record {
             Record::Append(batch) if !batch.is_blank() => {
-                let commands = batch.entries().iter().map(change);
+                let commands = batch.entries().iter().map(&change);
                 Record::Append(Batch::commands(batch.term(), batch.first(), commands).unwrap())
             }
             record => record.clone(),
@@ -87,8 +95,6 @@ impl Harness {
 
         let records: Vec<_> = records.collect();
         self.cluster.replace_disk(node, records).unwrap();
-        self.cluster.restart(node).unwrap();
-        self.run(1);
     }
 
     fn compare(&mut self) {
@@ -117,6 +123,21 @@ impl Harness {
         harness.tamper(THREE, "9000");
         harness.compare();
         assert_eq!(harness.verdicts(), "agrees agrees diverged");
+        harness
+    }
+
+    /// Nodes 2 and 3 are the only members, and both are known to have diverged.
+    fn fully_fenced() -> Self {
+        let mut harness = Self::new(5);
+        harness.tamper(TWO, "8000");
+        harness.tamper(THREE, "9000");
+        harness.compare();
+        for node in [5, 4, 1] {
+            harness.execute(ONE, &["FORGET", &node.to_string()]);
+            harness.cluster.crash(NodeId(node), 0).unwrap();
+        }
+        harness.run(3);
+        assert_eq!(harness.verdicts(), "diverged diverged");
         harness
     }
 
@@ -392,20 +413,30 @@ fn forced_recovery_lifts_the_fence() {
 
 #[test]
 fn fully_fenced_cluster_still_elects_leader() {
-    let mut harness = Harness::new(5);
-    harness.tamper(TWO, "8000");
-    harness.tamper(THREE, "9000");
-    harness.compare();
-    for node in [5, 4, 1] {
-        harness.execute(ONE, &["FORGET", &node.to_string()]);
-        harness.cluster.crash(NodeId(node), 0).unwrap();
-    }
-    harness.run(3);
-    assert_eq!(harness.verdicts(), "diverged diverged");
-
+    let mut harness = Harness::fully_fenced();
     for node in [TWO, THREE] {
         harness.tamper(node, "1000");
     }
     harness.run(3);
     assert_eq!(harness.verdicts(), "agrees agrees");
+}
+
+/// The data of an earlier release: the logs end at cluster version 7.
+#[test]
+fn fully_fenced_cluster_reaches_minimum_version() {
+    let mut harness = Harness::fully_fenced();
+    let downgrade = |command: &Command| match command.calls.to_string().starts_with("RULES 8") {
+        true => Command { calls: Calls::new([["RULES", "7", "1"].as_slice()]), ..*command },
+        false => command.clone(),
+    };
+    for node in [TWO, THREE] {
+        harness.rewrite_log(node, downgrade);
+    }
+    for node in [TWO, THREE] {
+        harness.cluster.restart(node).unwrap();
+    }
+
+    harness.run(5);
+    assert_eq!(harness.node(TWO).cluster_versions().active, 8);
+    assert!(harness.execute(TWO, &["COMPARE"]).starts_with(':'));
 }
