@@ -72,6 +72,11 @@ impl Access {
         self.secret.is_some()
     }
 
+    /// Whether both have the same secret, or none.
+    pub(crate) fn has_secret_of(&self, other: &Self) -> bool {
+        self.secret == other.secret
+    }
+
     pub(crate) fn keys(&self) -> Keys {
         Keys { current: self.secret.unwrap_or_default(), previous: self.previous_secret }
     }

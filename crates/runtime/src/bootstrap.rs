@@ -68,7 +68,6 @@ const TICK: Duration = Duration::from_millis(10);
 pub struct Bootstrap {
     progress: Progress,
     cluster: String,
-    access: Access,
     tls: Option<Tls>,
     notifier: Notifier,
     /// Held until the runtime takes the directory over.
@@ -81,6 +80,7 @@ pub(crate) struct Progress {
     pub(crate) lifecycle: Lifecycle,
     /// Time zero of the life cycle's clock.
     pub(crate) origin: Instant,
+    pub(crate) access: Access,
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) directory: DataDirectory,
 }
@@ -142,17 +142,11 @@ impl Bootstrap {
         let progress = Progress {
             lifecycle,
             origin: Instant::now(),
+            access: Access::default(),
             mailbox: Arc::default(),
             directory: data,
         };
-        Ok(Self {
-            progress,
-            cluster: cluster.to_owned(),
-            access: Access::default(),
-            tls,
-            notifier: Notifier::default(),
-            lock,
-        })
+        Ok(Self { progress, cluster: cluster.to_owned(), tls, notifier: Notifier::default(), lock })
     }
 
     /// Sets the expected cluster ID, like [`Config::cluster_id`]. The node then never creates a
@@ -167,21 +161,21 @@ impl Bootstrap {
     /// on.
     #[must_use]
     pub fn secret(mut self, secret: impl AsRef<[u8]>) -> Self {
-        self.access.set_secret(&self.cluster, secret.as_ref());
+        self.progress.access.set_secret(&self.cluster, secret.as_ref());
         self
     }
 
     /// Accepts the previous secret too, like [`Config::previous_secret`].
     #[must_use]
     pub fn previous_secret(mut self, secret: impl AsRef<[u8]>) -> Self {
-        self.access.set_previous_secret(&self.cluster, secret.as_ref());
+        self.progress.access.set_previous_secret(&self.cluster, secret.as_ref());
         self
     }
 
     /// Allows a listener beyond loopback without a secret or TLS, like [`Config::open_to_anyone`].
     #[must_use]
     pub const fn open_to_anyone(mut self) -> Self {
-        self.access.set_open();
+        self.progress.access.set_open();
         self
     }
 
@@ -189,7 +183,7 @@ impl Bootstrap {
     #[doc(hidden)]
     #[must_use]
     pub const fn access(mut self, access: Access) -> Self {
-        self.access = access;
+        self.progress.access = access;
         self
     }
 
@@ -241,9 +235,9 @@ impl Bootstrap {
             return Ok(self.assignment());
         }
 
-        self.access.check(listener, self.tls.is_some())?;
+        self.progress.access.check(listener, self.tls.is_some())?;
         let Progress { mut lifecycle, origin, .. } = self.progress.clone();
-        lifecycle.configure(|settings| settings.keys = self.access.keys());
+        lifecycle.configure(|settings| settings.keys = self.progress.access.keys());
         let mut directory = Directory::of(&self.progress.directory);
         directory.watch_log(Arc::default());
         let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
@@ -277,7 +271,7 @@ impl Bootstrap {
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;
         self.progress.mailbox.publish(&self.progress.lifecycle);
-        config.access = config.access.or(self.access);
+        config.access = config.access.or(self.progress.access);
         config.bootstrap = Some(Box::new(self.progress.clone()));
         config
     }

@@ -62,8 +62,9 @@ pub(crate) use log_end::accept_log_end;
 pub use log_end::find_log_loss;
 pub use secret::{Key, Keys};
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::net::IpAddr;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -113,6 +114,8 @@ pub struct Lifecycle {
     /// Inbound connections that were closed for malformed data, another link version or a wrong
     /// secret.
     refused_count: u64,
+    /// A bounded set of addresses from which a caller has proved the secret.
+    proved_hosts: BTreeSet<IpAddr>,
     /// When heartbeats are next sent, to all peers at once.
     next_heartbeat: Time,
     clocks: Clocks,
@@ -220,6 +223,7 @@ impl Lifecycle {
             connections: BTreeMap::new(),
             connection_count: 0,
             refused_count: 0,
+            proved_hosts: BTreeSet::new(),
             next_heartbeat: now,
             clocks: Clocks::default(),
             last_warned_at: BTreeMap::new(),

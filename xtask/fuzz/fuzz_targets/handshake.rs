@@ -18,6 +18,7 @@ const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 16);
 const VERSION: u32 = 7;
 const PEER: NodeId = NodeId(2);
 const NONCE: [u8; 32] = [1; 32];
+const NO_TLS: [u8; 32] = [0; 32];
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((mode, input)) = bytes.split_first() else { return };
@@ -58,7 +59,10 @@ fn assert_harmless(node: &mut Lifecycle, id: ConnectionId, mut bytes: &[u8]) {
     }
 
     while let Some(action) = node.next_action() {
-        assert!(matches!(action, Action::Send(..) | Action::Close(_) | Action::Warn(_)), "{action:?}");
+        assert!(
+            matches!(action, Action::Send(..) | Action::Close(_) | Action::Warn(_)),
+            "{action:?}"
+        );
     }
     assert!(!matches!(node.route(PEER), Route::Send(_)));
 }
@@ -74,10 +78,11 @@ fn exchange_nonces(node: &mut Lifecycle, id: ConnectionId, is_caller: bool) -> [
 /// Sends a payload with the tag of a peer that has no secret either.
 fn send_proved(node: &mut Lifecycle, id: ConnectionId, is_caller: bool, payload: &[u8]) {
     let own = exchange_nonces(node, id, is_caller);
-    let nonces = if is_caller { [own, NONCE] } else { [NONCE, own] };
+    let nonces = if is_caller { [own, NONCE, NO_TLS] } else { [NONCE, own, NO_TLS] };
 
     let mut mac = Hmac::<Sha256>::new_from_slice(&[0; 32]).unwrap();
-    for part in [&VERSION.to_le_bytes(), &[u8::from(is_caller)][..], nonces.as_flattened(), payload] {
+    for part in [&VERSION.to_le_bytes(), &[u8::from(is_caller)][..], nonces.as_flattened(), payload]
+    {
         mac.update(part);
     }
     let tag: [u8; 32] = mac.finalize().into_bytes().into();

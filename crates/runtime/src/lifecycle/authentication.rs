@@ -20,10 +20,13 @@
 //!   member cannot pass the greeting to another member, and then pose as either.
 //! - **Unproved callers are bounded.** Each may send [`PROOF_BYTES_MAX`] bytes in its largest
 //!   frame, within `HANDSHAKE_TIMEOUT`. At [`INBOUND_MAX`], the host with the most unproved
-//!   connections loses its oldest. A proved connection is never displaced.
+//!   connections loses its oldest. A proved connection is never displaced, and a host that has proved
+//!   itself before keeps [`MEMBER_HANDSHAKES`].
 //!
-//! Later frames have no tag. Only TLS protects them from an attacker on the path.
+//! Later frames have no tag. Only TLS protects them from an attacker on the path, who can relay a
+//! handshake to its true target. A tag therefore also covers the TLS session.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -43,6 +46,8 @@ pub(super) const VERSION: u32 = 7;
 
 /// Each peer has one connection, and possibly an old one that has not closed yet.
 const INBOUND_MAX: usize = 256;
+/// The handshakes of a host that has proved the secret before, which a flood does not displace.
+const MEMBER_HANDSHAKES: usize = 8;
 /// Large enough for a greeting or a query with names of the maximum length.
 const PROOF_BYTES_MAX: u32 = 1_024;
 
@@ -144,6 +149,13 @@ impl Lifecycle {
         matches!(stage, Some(Stage::Opening { .. } | Stage::Challenge))
     }
 
+    /// Sets the channel binding of a connection's TLS session, before its first bytes arrive.
+    pub(crate) fn bind_channel(&mut self, id: ConnectionId, channel: [u8; 32]) {
+        if let Some(connection) = self.connections.get_mut(&id) {
+            connection.channel = channel;
+        }
+    }
+
     /// Step 1.
     pub(super) fn send_opening(&mut self, id: ConnectionId) {
         let opening = Opening { version: VERSION, ..Opening::default() };
@@ -196,7 +208,11 @@ impl Lifecycle {
             return Ok(());
         }
 
-        let nonces = Nonces { caller: take(bytes)?, listener: self.entropy.nonce(id) };
+        let nonces = Nonces {
+            caller: take(bytes)?,
+            listener: self.entropy.nonce(id),
+            channel: self.channel(id),
+        };
         self.actions.push_back(Action::Send(id, frame(&Challenge::Nonce(nonces.listener))));
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.unproved = Some(Stage::Proof { source, nonces });
@@ -208,7 +224,10 @@ impl Lifecycle {
     fn receive_challenge(&mut self, id: ConnectionId, bytes: &mut &[u8]) -> Result<(), FrameError> {
         match take(bytes)? {
             Challenge::Nonce(listener) => {
-                self.send_proof(id, Nonces { caller: self.entropy.nonce(id), listener });
+                self.send_proof(
+                    id,
+                    Nonces { caller: self.entropy.nonce(id), listener, channel: self.channel(id) },
+                );
             }
             Challenge::OtherVersion(..VERSION) => self.give_up(id, "peer-too-old", TOO_OLD),
             Challenge::OtherVersion(version) => {
@@ -250,6 +269,11 @@ impl Lifecycle {
         };
         self.begin_stage(id, None);
 
+        if self.proved_hosts.len() == INBOUND_MAX {
+            self.proved_hosts.pop_first();
+        }
+        self.proved_hosts.insert(source);
+
         let caller = Caller { connection: id, key, nonces };
         match Bincode.decode(&proof.payload)? {
             Request::Link(greeting) => self.receive_greeting(caller, *greeting),
@@ -285,6 +309,10 @@ impl Lifecycle {
         Ok(())
     }
 
+    fn channel(&self, id: ConnectionId) -> [u8; 32] {
+        self.connections[&id].channel
+    }
+
     /// Moves on to a stage, or to the proved state, with a new timeout.
     fn begin_stage(&mut self, id: ConnectionId, stage: Option<Stage>) {
         if let Some(connection) = self.connections.get_mut(&id) {
@@ -313,7 +341,7 @@ impl Lifecycle {
         self.retry(id, Retry::Rarely, &format!("it {cause}"));
     }
 
-    /// The oldest unproved connection of the hosts that have the most.
+    /// The oldest unproved connection of the hosts that have the most beyond their allowance.
     fn most_dispensable(&self) -> Option<ConnectionId> {
         let mut by_host = BTreeMap::<IpAddr, Vec<ConnectionId>>::new();
         for (id, connection) in &self.connections {
@@ -324,8 +352,12 @@ impl Lifecycle {
             }
         }
 
-        let most = by_host.values().map(Vec::len).max()?;
-        by_host.values().filter(|ids| ids.len() == most).map(|ids| ids[0]).min()
+        let most = by_host.iter().max_by_key(|(host, ids)| {
+            let allowance = if self.proved_hosts.contains(host) { MEMBER_HANDSHAKES } else { 0 };
+            let excess = ids.len().saturating_sub(allowance);
+            (excess, Reverse(ids[0]))
+        });
+        most.map(|(_, ids)| ids[0])
     }
 }
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | key | Argon2id of the secret, salted with the cluster's name. Without a secret it is all zeros |
 //! | nonce | SHA-256 of the process's entropy and the number of the connection |
-//! | tag | HMAC-SHA-256 of the link version, the sender's role, both nonces, and the sender's payload |
+//! | tag | HMAC-SHA-256 of the link version, the sender's role, both nonces, the channel binding, and the sender's payload |
 //!
 //! The derivation is slow, because whoever sees a tag can test guesses of the secret offline. The
 //! nonces make a tag useless on any other connection, and the role makes it useless in the opposite
@@ -28,7 +28,7 @@ pub(super) type Nonce = [u8; 32];
 pub(super) type Tag = [u8; 32];
 
 /// The key of one secret. The default is that of a node without a secret.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Eq, PartialEq)]
 pub struct Key([u8; 32]);
 
 /// The keys of a node. Two nodes link if they have any key in common.
@@ -44,11 +44,14 @@ pub struct Keys {
 #[derive(Clone)]
 pub(super) struct Entropy(pub(super) [u8; 32]);
 
-/// The nonces of one connection.
+/// The values that identify one connection.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Nonces {
     pub(super) caller: Nonce,
     pub(super) listener: Nonce,
+    /// The channel binding of its TLS session (RFC 9266), or zeros. The two sessions of a relay have
+    /// different ones.
+    pub(super) channel: [u8; 32],
 }
 
 /// The end of a connection that has computed a tag.
@@ -96,6 +99,7 @@ impl Key {
         mac.update(&[role as u8]);
         mac.update(&nonces.caller);
         mac.update(&nonces.listener);
+        mac.update(&nonces.channel);
         mac.update(payload);
         mac
     }
@@ -153,9 +157,9 @@ mod tests {
         let key = Key::derive("shop", b"correct horse").unwrap();
         assert_eq!(hex(&key.0), "d5e84521f9c948c723cc2c9763147addc18cc27098ef36a4e17df6f94b6014ae");
 
-        let nonces = Nonces { caller: [1; 32], listener: [2; 32] };
+        let nonces = Nonces { caller: [1; 32], listener: [2; 32], channel: [3; 32] };
         let tag = key.tag(Role::Listener, &nonces, b"payload");
-        assert_eq!(hex(&tag), "3bf67f776f61b57ee311130f312f7236dc6774b2ac54cb7ed571fdcebaa814fd");
+        assert_eq!(hex(&tag), "0288b4c7c2887b9c4ec19af5ccb243bd1ae2911ac9ccb85fa7666bafeb9c812e");
     }
 
     #[test]

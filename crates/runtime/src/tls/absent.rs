@@ -60,6 +60,10 @@ impl Session {
         match *self {}
     }
 
+    pub(super) const fn channel_binding(&self) -> [u8; 32] {
+        match *self {}
+    }
+
     pub(super) const fn has_ended(&self) -> bool {
         match *self {}
     }

@@ -77,6 +77,12 @@ impl<S: Read + Write> Stream<S> {
         Ok(Self { socket, session, is_readable: true })
     }
 
+    /// A value that only the two ends of this TLS session share, or zeros without TLS. Call it only
+    /// after plain text has arrived.
+    pub(crate) fn channel_binding(&self) -> [u8; 32] {
+        self.session.as_ref().map_or([0; 32], |session| session.channel_binding())
+    }
+
     /// The underlying socket, for setting options.
     pub const fn socket(&self) -> &S {
         &self.socket

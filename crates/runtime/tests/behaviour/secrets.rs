@@ -126,3 +126,15 @@ fn bootstrap_passes_its_secret_to_the_runtime() {
     let member = dial(dir.path(), node.address(), "correct horse");
     wait("the link", || down(&member).is_none());
 }
+
+/// Otherwise its running peers would reject a node for as long as it has no ID.
+#[test]
+fn bootstrap_needs_the_secret_of_its_runtime() {
+    let dir = tempfile::tempdir().unwrap();
+    let (list, data) = (vec!["a:1".to_owned()], dir.path().join(ONE.to_string()));
+    let bootstrap = Bootstrap::open("test", list[0].clone(), list, &data, None, str::to_owned);
+    let config = bootstrap.unwrap().configure(config(dir.path(), ONE, listen())).secret("ours");
+
+    let error = start(config).err().unwrap().to_string();
+    assert!(error.contains("`Bootstrap::secret`"), "{error}");
+}

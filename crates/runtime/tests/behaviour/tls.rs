@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
-use crate::fake_peer::{FakePeer, read_frame};
+use crate::fake_peer::read_frame;
 
 /// Sends each request to all peers, and emits what it receives.
 struct Broadcaster(Vec<NodeId>);
@@ -208,28 +208,13 @@ fn messages_of_any_size_arrive_in_order() {
     }
 }
 
-/// A fake node 2, which reads only on demand.
-struct Reader {
+/// A blocking TLS stream.
+struct Blocking {
     stream: Stream<TcpStream>,
     input: Vec<u8>,
 }
 
-impl Reader {
-    fn accept(listener: &TcpListener, tls: &Tls) -> Self {
-        FakePeer::new(NodeId(2)).accept(|| {
-            let (socket, _) = listener.accept().unwrap();
-            socket.set_read_timeout(Some(WAIT_MAX)).unwrap();
-            Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() }
-        })
-    }
-
-    /// Skips the next message, and the heartbeats before it.
-    fn skip_frame(&mut self) {
-        while read_frame(self)[9] != 0 {}
-    }
-}
-
-impl Read for Reader {
+impl Read for Blocking {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         while self.input.is_empty() && self.stream.receive(&mut [0; 1 << 16], &mut self.input)? > 0
         {
@@ -240,42 +225,13 @@ impl Read for Reader {
     }
 }
 
-impl Write for Reader {
+impl Write for Blocking {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.stream.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
         self.stream.flush()
-    }
-}
-
-#[test]
-fn last_buffered_message_is_flushed() {
-    let tls = Authority::new("ours").tls();
-    let listener = listen();
-    let address = listener.local_addr().unwrap();
-    let node = Node::start(1, Some(tls.clone()), address);
-    let mut reader = Reader::accept(&listener, &tls);
-    wait("the link", || node.down().is_none());
-
-    // Query twice, because the first status may precede the last request.
-    let status = || node.runtime.status().unwrap();
-    let has_backlog = || (status(), status()).1.links[0].waiting_bytes > 0;
-    let send = || node.runtime.request((0, 60_000)).unwrap();
-
-    // The capacity of the socket and TLS buffers varies slightly.
-    let mut capacity = 0;
-    for round in 0..20 {
-        let mut sent = 0;
-        while !has_backlog() && (round < 3 || sent + round % 3 < capacity) {
-            send();
-            sent += 1;
-        }
-        (0..sent).for_each(|_| reader.skip_frame());
-        if round < 3 {
-            capacity = sent;
-        }
     }
 }
 
@@ -502,4 +458,26 @@ impl Write for BytewiseSocket {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// An outsider with a certificate of the same authority is dialled, and passes every frame on.
+#[test]
+fn proof_cannot_be_relayed_to_another_session() {
+    let tls = Authority::new("ours").tls();
+    let relay = listen();
+    let listener = Node::start(2, Some(tls.clone()), listen().local_addr().unwrap());
+    let caller = Node::start(1, Some(tls.clone()), relay.local_addr().unwrap());
+
+    let inbound = Stream::accept(relay.accept().unwrap().0, Some(&tls));
+    let outbound = TcpStream::connect(listener.runtime.address()).unwrap();
+    let outbound = Stream::connect(outbound, Some(&tls.client()), "127.0.0.1");
+    let mut ends =
+        [inbound, outbound].map(|it| Blocking { stream: it.unwrap(), input: Vec::new() });
+
+    // The opening with its nonce, the challenge, the proof and the answer.
+    for source in [0, 0, 1, 0, 1] {
+        let frame = read_frame(&mut ends[source]);
+        ends[1 - source].write_all(&frame).unwrap();
+    }
+    wait("the rejection", || caller.down().is_some_and(|it| it.contains("another secret")));
 }

@@ -126,7 +126,8 @@ fn framed(framing: Framing<Bincode>, content: &impl Serialize) -> Vec<u8> {
 /// Sends a query from a caller without a secret.
 pub(in crate::lifecycle) fn send_query(listener: &mut Lifecycle, line: String) {
     let id = listener.accepted(MEMBER_HOST);
-    let nonces = Nonces { caller: Nonce::default(), listener: listener.entropy.nonce(id) };
+    let nonces =
+        Nonces { caller: Nonce::default(), listener: listener.entropy.nonce(id), channel: [0; 32] };
     let opening = Opening { version: VERSION, ..Opening::default() };
     listener.received(id, &[frame(&opening), frame(&nonces.caller)].concat());
 
@@ -241,7 +242,7 @@ fn longest_names_fit_into_proof() {
         is_member: false,
         list_checksum: u32::MAX,
     };
-    let nonces = Nonces { caller: Nonce::default(), listener: Nonce::default() };
+    let nonces = Nonces { caller: Nonce::default(), listener: Nonce::default(), channel: [0; 32] };
     let proof = Proof::new(&keys, &nonces, encode(&Request::Query(query.encode(u32::MAX))));
     assert_eq!(RequestKind::of(&framed(PROOF, &proof)), Some(RequestKind::Query));
 }
@@ -280,6 +281,20 @@ fn flood_displaces_only_its_own_connections() {
 
     listener.respond(&proof);
     assert!(listener.has_met(CALLER));
+}
+
+#[test]
+fn flood_from_many_addresses_spares_known_host() {
+    let mut first = Handshake::of_members();
+    first.listener.respond(&first.proof);
+
+    let mut listener = End::accept(first.listener.node);
+    for host in 0..4 * INBOUND_MAX as u32 {
+        listener.node.accepted(Ipv4Addr::from(host).into());
+    }
+    listener.output();
+    assert!(!listener.is_closed);
+    assert_eq!(listener.node.connections.len(), INBOUND_MAX);
 }
 
 #[test]
