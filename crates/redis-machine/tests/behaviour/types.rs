@@ -162,13 +162,17 @@ fn watch_ignores_no_op_writes() {
 
 #[test]
 fn rotating_single_element_list_keeps_ttl() {
-    let mut store = Store::new();
-    store.call("RPUSH l a");
-    store.call("EXPIRE l 100");
-    assert_eq!(store.line("RPOPLPUSH l l"), "a ");
-    assert_eq!(store.line("TTL l"), ":100 ");
-    assert_eq!(store.line("LMOVE l l LEFT RIGHT"), "a ");
-    assert_eq!(store.line("TTL l"), ":100 ");
+    let mut first_version = Store(Machine::default());
+    first_version.call("RULES 3 1");
+
+    for mut store in [first_version, Store::new()] {
+        store.call("RPUSH l a");
+        store.call("EXPIRE l 100");
+        assert_eq!(store.line("RPOPLPUSH l l"), "a ");
+        assert_eq!(store.line("TTL l"), ":100 ");
+        assert_eq!(store.line("LMOVE l l LEFT RIGHT"), "a ");
+        assert_eq!(store.line("TTL l"), ":100 ");
+    }
 }
 
 #[test]
