@@ -7,7 +7,7 @@
 //! |---|---|
 //! | a `Promise`, `Accept` or `State` has a large value | sends it, and a probe behind it |
 //! | the same, before that peer's receipt | sends only a probe |
-//! | the first `Rejoin` request of a restart | sends the large state or decision at once |
+//! | the first `Rejoin` request of a restart, or one after [`REJOINS_BEFORE_COPY`] repeats | sends the large state or decision at once |
 //! | a receipt, after an `Accept` was withheld | sends it, if the peer has not accepted |
 //! | a request, at a node that knows a large decision | sends a probe that offers the decision |
 //! | such an offer, at an undecided node | sends a receipt, unless it has just taken another peer's offer |
@@ -43,6 +43,9 @@ use crate::{Config, Message, ProbeKind, Value};
 const SMALL_BYTES_MAX: usize = 256;
 /// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
 const BYTE_NS_MAX: u64 = 16_000;
+/// A rejoining node gets a copy without a receipt when it has repeated its request this often, and
+/// after each doubling. On a congested link, the receipt can wait behind other copies for long.
+const REJOINS_BEFORE_COPY: u32 = 64;
 /// The longest delay of a ballot, in maximum retransmission timeouts. An outage can look like the
 /// slow transfer of a large value.
 const HOLD_TIMEOUTS_MAX: u64 = 256;
@@ -74,6 +77,7 @@ struct Link {
     proposal_bytes: usize,
     /// Whether a message was withheld since the last copy.
     has_withheld: bool,
+    repeated_rejoins: u32,
 }
 
 /// The time that this node leaves to other proposers.
@@ -154,9 +158,18 @@ impl Pacing {
         cx.send_early(to, self.links.entry(to).or_default().probe(ProbeKind::Offer));
     }
 
-    /// Stops waiting for the receipt of a peer that has lost its records.
-    pub(super) fn reset_link(&mut self, peer: NodeId) {
-        self.links.entry(peer).or_default().busy_since = None;
+    /// Counts a `Rejoin` request with a large response. Returns whether a copy is due, even
+    /// without a receipt.
+    pub(super) fn on_rejoin(&mut self, from: NodeId, is_repeated: bool) -> bool {
+        let link = self.links.entry(from).or_default();
+        let repeats = if is_repeated { link.repeated_rejoins.saturating_add(1) } else { 0 };
+        link.repeated_rejoins = repeats;
+
+        let is_due = !is_repeated || repeats >= REJOINS_BEFORE_COPY && repeats.is_power_of_two();
+        if is_due {
+            link.busy_since = None;
+        }
+        is_due
     }
 
     fn busy_since(&self, peer: NodeId) -> Option<Time> {

@@ -249,6 +249,21 @@ fn only_first_rejoin_gets_a_copy_without_a_receipt() {
 }
 
 #[test]
+fn rejoin_needs_no_receipt() {
+    for (lost_copies, millis) in [(0, 5), (2, 70_000)] {
+        let mut net = lagging(FAST);
+        let mut losses = 0..lost_copies;
+        net.drop_if(move |envelope| match envelope.message {
+            Message::Receipt { .. } => true,
+            Message::Decided { .. } => losses.next().is_some(),
+            _ => false,
+        });
+        replace_disk(&mut net, LAST);
+        assert_decides_within(&mut net, millis);
+    }
+}
+
+#[test]
 fn rejoin_survives_lost_copies_and_receipts() {
     // The first node rejoins from the decision, and the second from the states of its peers.
     for (mut net, node, phase) in
