@@ -139,7 +139,12 @@ fn watch_detects_created_then_deleted_key() {
 
 #[test]
 fn watch_ignores_no_op_writes() {
-    let mut store = Store::new();
+    let mut first_version = Store(Machine::default());
+    first_version.call("RULES 3 1");
+    [first_version, Store::new()].into_iter().for_each(assert_watch_ignores_no_op_writes);
+}
+
+fn assert_watch_ignores_no_op_writes(mut store: Store) {
     store.call("SET text x");
     store.call("RPUSH list a b");
     store.call("SADD set a");
