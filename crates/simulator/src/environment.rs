@@ -1,6 +1,7 @@
-//! Environment options beyond [`Settings`]: slow steps, the codec, bandwidth and late duplicates.
+//! Environment options beyond [`Settings`]: the codec, and fixed values for the variants of faults.
 
 use core::fmt;
+use core::hash::{Hash, Hasher};
 use core::time::Duration;
 
 use serde::Serialize;
@@ -12,17 +13,22 @@ use crate::run::run_traced;
 use crate::stored_log::StoredLogs;
 use crate::triggers::Detectors;
 use crate::{
-    Delay, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
+    Delay, FaultPlan, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
     TriggeredFaults, Workload,
 };
 
 /// The largest message or record: the default of the crate `runtime`.
 const FRAME_BYTES_MAX: usize = 16 << 20;
 
+/// Part of the estimated size of a message, because an `Opaque` one hashes nothing.
+const HEADER_BYTES: u64 = 16;
+
 /// A link that is busy for longer than this drops further messages, as a full send queue does.
 pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
 
 /// Optional features of a run in addition to its [`Settings`]. All are off by default.
+///
+/// A value that is set here takes precedence over that of the [`FaultPlan`].
 ///
 /// ```
 /// use simulator::{Environment, Settings, Tape};
@@ -44,8 +50,12 @@ pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
 /// ```
 pub struct Environment<P: Process> {
     pub(crate) slow: SlowSteps,
-    pub(crate) bandwidth: Option<Bandwidth<P::Message>>,
+    pub(crate) bytes_per_s: Option<u64>,
+    /// The encoded size of a message, if messages are known to implement `Serialize`.
+    encoded_len: Option<fn(&P::Message) -> usize>,
     pub(crate) codec: Option<RoundTrips<P>>,
+    /// Whether the codec applies only if the plan selects it.
+    is_codec_drawn: bool,
     /// Whether every step must yield, so that it applies at most one log entry.
     pub(crate) always_yields: bool,
     pub(crate) frame_bytes_max: usize,
@@ -58,11 +68,6 @@ pub struct Environment<P: Process> {
     pub(crate) is_thorough: bool,
     /// Whether a node that keeps time from advancing is a violation: see `spin.rs`.
     pub(crate) fails_on_spin: bool,
-}
-
-pub(crate) struct Bandwidth<M> {
-    bytes_per_s: u64,
-    len: fn(&M) -> usize,
 }
 
 /// Functions that encode a value and decode it again. The last argument of each is the frame limit.
@@ -79,8 +84,10 @@ impl<P: Process> Environment<P> {
     pub fn new() -> Self {
         Self {
             slow: SlowSteps::default(),
-            bandwidth: None,
+            bytes_per_s: None,
+            encoded_len: None,
             codec: None,
+            is_codec_drawn: false,
             always_yields: false,
             frame_bytes_max: FRAME_BYTES_MAX,
             late_duplicate_ns: 0,
@@ -150,7 +157,8 @@ impl<P: Process> Environment<P> {
     where
         P::Message: Serialize,
     {
-        self.bandwidth = Some(Bandwidth { bytes_per_s: bytes_per_s.max(1), len: encoded_len });
+        self.bytes_per_s = Some(bytes_per_s);
+        self.encoded_len = Some(encoded_len);
         self
     }
 
@@ -170,7 +178,47 @@ impl<P: Process> Environment<P> {
             Ok(())
         };
         self.codec = Some(RoundTrips { message: round_trip, record: round_trip, fit });
+        self.encoded_len = Some(encoded_len);
+        self.is_codec_drawn = false;
         self
+    }
+
+    /// Like [`codec`](Self::codec), but only in the runs whose plan has [`FaultPlan::codec`]. That
+    /// is a tenth of the swarm plans. An environment that has the codec keeps it in every run.
+    #[must_use]
+    pub fn swarm_codec(self) -> Self
+    where
+        P::Message: DeserializeOwned + Serialize,
+        P::Record: DeserializeOwned + Serialize,
+    {
+        if self.codec.is_some() { self } else { Self { is_codec_drawn: true, ..self.codec() } }
+    }
+
+    /// Takes the options that are not set from the plan.
+    pub(crate) fn complete(&mut self, plan: &FaultPlan) {
+        if self.late_duplicate_ns == 0 {
+            self.late_duplicate_ns = plan.late_duplicate_ns;
+        }
+        if plan.slow_step_ns > 0 {
+            self.slow = self.slow.or_random(plan.slow_step_ns);
+        }
+        self.resumes_unordered |= plan.unordered_resume;
+        self.bytes_per_s = self.bytes_per_s.or(plan.bytes_per_s).map(|bytes| bytes.max(1));
+        self.triggered = self.triggered.or(plan.triggered);
+        self.codec.take_if(|_| self.is_codec_drawn && !plan.codec);
+    }
+
+    /// The size of a message in bytes. Without serde, it is estimated from what the message hashes.
+    pub(crate) fn size(&self, message: &P::Message) -> u64
+    where
+        P::Message: Hash,
+    {
+        if let Some(encoded_len) = self.encoded_len {
+            return encoded_len(message) as u64;
+        }
+        let mut size = ByteCount(HEADER_BYTES);
+        message.hash(&mut size);
+        size.finish()
     }
 
     /// Recovers a process from its records.
@@ -210,10 +258,15 @@ impl<P: Process> Environment<P> {
     }
 }
 
-impl<M> Bandwidth<M> {
-    /// How long a message occupies its link.
-    pub(crate) fn time_ns(&self, message: &M) -> u64 {
-        ((self.len)(message) as u64).saturating_mul(1_000_000_000) / self.bytes_per_s
+struct ByteCount(u64);
+
+impl Hasher for ByteCount {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 += bytes.len() as u64;
+    }
+
+    fn finish(&self) -> u64 {
+        self.0
     }
 }
 
@@ -243,10 +296,9 @@ impl<P: Process> Default for Environment<P> {
 
 impl<P: Process> Clone for Environment<P> {
     fn clone(&self) -> Self {
-        let bandwidth = self.bandwidth.as_ref().map(|it| Bandwidth { ..*it });
         let codec = self.codec.as_ref().map(|it| RoundTrips { ..*it });
         let stored_logs = self.stored_logs.as_ref().map(StoredLogs::copy);
-        Self { bandwidth, codec, stored_logs, detectors: self.detectors.clone(), ..*self }
+        Self { codec, stored_logs, detectors: self.detectors.clone(), ..*self }
     }
 }
 
@@ -254,7 +306,7 @@ impl<P: Process> fmt::Debug for Environment<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Environment")
             .field("slow_steps", &self.slow)
-            .field("bytes_per_s", &self.bandwidth.as_ref().map(|it| it.bytes_per_s))
+            .field("bytes_per_s", &self.bytes_per_s)
             .field("codec", &self.codec.is_some())
             .field("triggered_faults", &self.triggered)
             .finish_non_exhaustive()

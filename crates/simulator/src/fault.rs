@@ -1,16 +1,19 @@
-//! Fault kinds, sets of them, and counts of injected faults.
+//! The kinds of faults, and their names.
 
 use core::fmt;
 use core::str::FromStr;
-use std::collections::BTreeMap;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::SimulatorError;
 
-/// A kind of fault. [`FaultSet`] parses its [name](Self::name), and [`FaultCounts`] prints it.
+/// A kind of fault. [`FaultSet`](crate::FaultSet) parses its [name](Self::name), and
+/// [`FaultCounts`](crate::FaultCounts) prints it.
+///
+/// The last six are [variants](Self::VARIANTS): harsher forms of other faults, their *parents*.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub enum Fault {
     /// A message is lost.
     Loss,
@@ -48,10 +51,25 @@ pub enum Fault {
     /// A node crashes and loses its disk. It restarts without any records, if the workload
     /// [replaces the disk](crate::Workload::replace_disk).
     LostDisk,
+    /// A message arrives again long after its first copy. A variant of `Duplicate`.
+    LateDuplicate,
+    /// A node that resumes reads its peers, its clients and its disk in a random order. A variant
+    /// of `Pause`.
+    UnorderedResume,
+    /// A step takes long, and its effects wait. A variant of `Pause`.
+    SlowStep,
+    /// Links have a limited bandwidth. A variant of `Delay` and `Loss` together.
+    Bandwidth,
+    /// A partition, pause or crash just after an [event](crate::Environment::triggers) of a node.
+    Triggered,
+    /// A partition, pause or crash that outlasts the protocol's timers: see
+    /// [`Outage`](crate::Outage).
+    Outage,
 }
 
 impl Fault {
-    /// The faults that apply to any process: all except [`LostDisk`](Self::LostDisk).
+    /// The faults that apply to any process: all except [`LostDisk`](Self::LostDisk) and the
+    /// [variants](Self::VARIANTS).
     pub const ALL: [Self; 15] = [
         Self::Loss,
         Self::Duplicate,
@@ -70,16 +88,43 @@ impl Fault {
         Self::ClockJump,
     ];
 
-    /// [`ALL`](Self::ALL), followed by `LostDisk`.
-    pub(crate) const EVERY: [Self; 16] = {
-        let mut every = [Self::LostDisk; 16];
-        let mut index = 0;
-        while index < Self::ALL.len() {
-            every[index] = Self::ALL[index];
-            index += 1;
-        }
+    /// The variants. A set of faults has those of its members, unless they are removed from it.
+    pub const VARIANTS: [Self; 6] = [
+        Self::LateDuplicate,
+        Self::UnorderedResume,
+        Self::SlowStep,
+        Self::Bandwidth,
+        Self::Triggered,
+        Self::Outage,
+    ];
+
+    /// [`ALL`](Self::ALL), `LostDisk` and the [variants](Self::VARIANTS).
+    pub(crate) const EVERY: [Self; 22] = {
+        let mut every = [Self::LostDisk; 22];
+        let (all, rest) = every.split_at_mut(Self::ALL.len());
+        all.copy_from_slice(&Self::ALL);
+        rest.split_at_mut(1).1.copy_from_slice(&Self::VARIANTS);
         every
     };
+
+    /// Returns `true` for the [variants](Self::VARIANTS).
+    #[must_use]
+    pub const fn is_variant(self) -> bool {
+        !self.parents().is_empty()
+    }
+
+    /// The alternative groups of faults that allow this variant. Other faults have none.
+    pub(crate) const fn parents(self) -> &'static [&'static [Self]] {
+        use Fault::{Crash, OneWay, Partial, Partition, Pause};
+        match self {
+            Self::LateDuplicate => &[&[Self::Duplicate]],
+            Self::UnorderedResume | Self::SlowStep => &[&[Pause]],
+            Self::Bandwidth => &[&[Self::Delay, Self::Loss]],
+            Self::Triggered => &[&[Partition], &[OneWay], &[Pause], &[Crash]],
+            Self::Outage => &[&[Partition], &[OneWay], &[Partial], &[Pause], &[Crash]],
+            _ => &[],
+        }
+    }
 
     /// Returns the name of the fault.
     ///
@@ -105,6 +150,12 @@ impl Fault {
             Self::ClockDrift => "clock-drift",
             Self::ClockJump => "clock-jump",
             Self::LostDisk => "lost-disk",
+            Self::LateDuplicate => "late-duplicate",
+            Self::UnorderedResume => "unordered-resume",
+            Self::SlowStep => "slow-step",
+            Self::Bandwidth => "bandwidth",
+            Self::Triggered => "triggered",
+            Self::Outage => "outage",
         }
     }
 }
@@ -122,169 +173,8 @@ impl FromStr for Fault {
         let found = Self::EVERY.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| SimulatorError::UnknownFault {
             name: name.into(),
-            valid: format!("{}, all, none", Self::EVERY.into_iter().collect::<FaultSet>()),
+            valid: format!("{}, all, none", Self::EVERY.map(Self::name).join(",")),
         })
-    }
-}
-
-/// A set of faults. It parses from a list such as `loss,crash,clock-drift`, or from `all` or
-/// `none`.
-///
-/// ```
-/// use simulator::{Fault, FaultSet};
-/// let set: FaultSet = "crash, loss".parse()?;
-/// assert!(set.contains(Fault::Crash) && !set.contains(Fault::Pause));
-/// assert_eq!(set.to_string(), "loss,crash");
-/// assert!("crush".parse::<FaultSet>().is_err());
-/// # Ok::<(), simulator::SimulatorError>(())
-/// ```
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub struct FaultSet(u32);
-
-impl FaultSet {
-    /// Returns the empty set.
-    #[must_use]
-    pub const fn none() -> Self {
-        Self(0)
-    }
-
-    /// Returns the faults of [`Fault::ALL`]. Insert [`Fault::LostDisk`] if the workload replaces
-    /// disks.
-    #[must_use]
-    pub const fn all() -> Self {
-        Self((1 << Fault::ALL.len()) - 1)
-    }
-
-    /// Returns `true` if `fault` is in the set.
-    #[must_use]
-    pub const fn contains(self, fault: Fault) -> bool {
-        self.0 & (1 << fault as u32) != 0
-    }
-
-    /// Adds `fault`.
-    pub const fn insert(&mut self, fault: Fault) {
-        self.0 |= 1 << fault as u32;
-    }
-
-    /// Removes `fault`.
-    pub const fn remove(&mut self, fault: Fault) {
-        self.0 &= !(1 << fault as u32);
-    }
-
-    /// Returns `true` if the set is empty.
-    #[must_use]
-    pub const fn is_empty(self) -> bool {
-        self.0 == 0
-    }
-
-    /// Iterates over the faults in the order of [`Fault::ALL`], with [`Fault::LostDisk`] last.
-    pub fn iter(self) -> impl Iterator<Item = Fault> {
-        Fault::EVERY.into_iter().filter(move |&fault| self.contains(fault))
-    }
-}
-
-impl FromIterator<Fault> for FaultSet {
-    fn from_iter<I: IntoIterator<Item = Fault>>(faults: I) -> Self {
-        let mut set = Self::none();
-        faults.into_iter().for_each(|fault| set.insert(fault));
-        set
-    }
-}
-
-impl FromStr for FaultSet {
-    type Err = SimulatorError;
-
-    fn from_str(list: &str) -> Result<Self, SimulatorError> {
-        match list.trim() {
-            "all" => return Ok(Self::all()),
-            "none" => return Ok(Self::none()),
-            _ => {}
-        }
-        list.split(',').map(|name| name.trim().parse()).collect()
-    }
-}
-
-impl fmt::Display for FaultSet {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_empty() {
-            return f.write_str("none");
-        }
-        for (index, fault) in self.iter().enumerate() {
-            let comma = if index > 0 { "," } else { "" };
-            write!(f, "{comma}{fault}")?;
-        }
-        Ok(())
-    }
-}
-
-/// The number of times each fault was injected. In serde, a map from name to nonzero count.
-///
-/// ```
-/// use simulator::{Fault, FaultCounts};
-/// let mut counts = FaultCounts::default();
-/// counts.add(Fault::Crash, 2);
-/// assert_eq!((counts.get(Fault::Crash), counts.get(Fault::Loss)), (2, 0));
-/// assert_eq!(counts.to_string(), "crash 2");
-/// ```
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct FaultCounts([u64; Fault::EVERY.len()]);
-
-impl FaultCounts {
-    /// Adds `times` to the count of `fault`.
-    #[inline]
-    pub const fn add(&mut self, fault: Fault, times: u64) {
-        self.0[fault as usize] = self.0[fault as usize].saturating_add(times);
-    }
-
-    /// Returns the number of times `fault` was injected.
-    #[must_use]
-    pub const fn get(&self, fault: Fault) -> u64 {
-        self.0[fault as usize]
-    }
-
-    /// Adds the counts of another run.
-    pub fn merge(&mut self, other: &Self) {
-        Fault::EVERY.into_iter().for_each(|fault| self.add(fault, other.get(fault)));
-    }
-
-    /// Iterates over the faults that were injected at least once, with their counts.
-    pub fn iter(&self) -> impl Iterator<Item = (Fault, u64)> + '_ {
-        let counted = Fault::EVERY.into_iter().map(|fault| (fault, self.get(fault)));
-        counted.filter(|&(_, count)| count > 0)
-    }
-
-    /// Returns the faults of `enabled` that were never injected. If there are any, the campaign has
-    /// not tested what it claims to.
-    #[must_use]
-    pub fn silent(&self, enabled: FaultSet) -> Vec<Fault> {
-        enabled.iter().filter(|&fault| self.get(fault) == 0).collect()
-    }
-}
-
-impl fmt::Display for FaultCounts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, (fault, count)) in self.iter().enumerate() {
-            let comma = if index > 0 { ", " } else { "" };
-            write!(f, "{comma}{fault} {count}")?;
-        }
-        Ok(())
-    }
-}
-
-impl Serialize for FaultCounts {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.iter().map(|(fault, count)| (fault.name(), count)))
-    }
-}
-
-impl<'de> Deserialize<'de> for FaultCounts {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let mut counts = Self::default();
-        for (name, count) in BTreeMap::<String, u64>::deserialize(deserializer)? {
-            let fault = name.parse().map_err(serde::de::Error::custom)?;
-            counts.add(fault, count);
-        }
-        Ok(counts)
     }
 }
 
@@ -298,35 +188,12 @@ mod tests {
             assert_eq!(fault.name().parse(), Ok(fault));
             assert_eq!(fault as usize, index, "the discriminant is the index in sets and counts");
         }
-        assert_eq!("all".parse(), Ok(FaultSet::all()));
-        assert_eq!("none".parse(), Ok(FaultSet::none()));
-        assert_eq!(FaultSet::all().to_string().parse(), Ok(FaultSet::all()));
     }
 
     #[test]
     fn unknown_fault_error_lists_valid_names() {
-        let Err(error) = "loss,quake".parse::<FaultSet>() else {
-            panic!("an unknown fault was accepted");
-        };
-        let text = error.to_string();
+        let text = "quake".parse::<Fault>().unwrap_err().to_string();
         assert!(text.contains("\"quake\""));
         assert!(Fault::EVERY.into_iter().all(|fault| text.contains(fault.name())));
-    }
-
-    #[test]
-    fn all_excludes_lost_disk() {
-        assert!(!FaultSet::all().contains(Fault::LostDisk));
-        assert_eq!("all".parse(), Ok(FaultSet::all()));
-        let text = "crash,lost-disk";
-        let set: Result<FaultSet, _> = text.parse();
-        assert_eq!(set.map(|set| set.to_string()), Ok(text.to_owned()));
-    }
-
-    #[test]
-    fn silent_lists_enabled_faults_never_injected() {
-        let mut counts = FaultCounts::default();
-        counts.add(Fault::Loss, 1);
-        let enabled = [Fault::Loss, Fault::Pause].into_iter().collect();
-        assert_eq!(counts.silent(enabled), [Fault::Pause]);
     }
 }

@@ -9,6 +9,7 @@
 //! 3. Disk faults and torn writes wait for the node's next fsync, so that they take effect.
 //! 4. If the workload declines to replace a disk, the disk is not lost and the episode is
 //!    postponed.
+//! 5. No episode begins during the wait of an outage: see `outage.rs`.
 
 use crate::network::Block;
 use crate::state::{ArmedCrash, Event, Mark, signed};
@@ -34,8 +35,8 @@ impl<P: Simulated> Run<'_, P> {
                 continue;
             };
 
-            let window_ns = (self.settings.chaos_ns / 4 * 3).min(gap_ns.saturating_mul(2)).max(1);
             let engine = &mut self.sim.engine;
+            let window_ns = (engine.phase.ordinary_ns / 4 * 3).min(gap_ns.saturating_mul(2)).max(1);
             let choice = engine.tape.draw(window_ns + 1);
             if choice > 0 {
                 let at_ns = engine.now_ns + choice - 1;
@@ -69,6 +70,10 @@ impl<P: Simulated> Run<'_, P> {
         };
         if self.sim.engine.is_healed {
             return;
+        }
+
+        if let Some(at_ns) = self.sim.engine.phase.postponed(self.sim.engine.now_ns) {
+            return self.sim.engine.queue.push(at_ns, Event::EpisodeStart { fault });
         }
 
         // If there is no victim now, try again later.
@@ -120,7 +125,7 @@ impl<P: Simulated> Run<'_, P> {
             }
             Fault::Partition | Fault::OneWay | Fault::Partial => {
                 let ended = engine.network.unblock(episode);
-                engine.end_partition(ended.as_ref().and_then(|block| block.began_ns));
+                engine.end_fault(ended.as_ref().and_then(|block| block.began_ns));
                 match ended.map(|block| block.next) {
                     Some(Some((pairs, length_ns))) => {
                         let star = Block { episode, fault, pairs, began_ns: None, next: None };
@@ -252,7 +257,7 @@ impl<P: Simulated> Run<'_, P> {
     }
 
     /// Draws the links that an episode blocks.
-    fn draw_block(&mut self, fault: Fault) -> Shape {
+    pub(crate) fn draw_block(&mut self, fault: Fault) -> Shape {
         let order = self.shuffled();
         let count = order.len();
         let tape = &mut self.sim.engine.tape;

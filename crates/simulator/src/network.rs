@@ -136,6 +136,7 @@ impl Network {
         }
         if self.late_duplicate_ns > 0 && tape.happens(LATE_DUPLICATE_PPM) {
             counts.add(Fault::Duplicate, 1);
+            counts.add(Fault::LateDuplicate, 1);
             let delay_ns = tape.draw(self.late_duplicate_ns + 1);
             return Route::Twice(first_ns, first_ns.saturating_add(delay_ns));
         }

@@ -51,6 +51,7 @@ pub struct Outcome {
     /// The number of times each fault was injected.
     pub faults: FaultCounts,
     /// The faults of the plan that were never injected, although the chaos phase ran to its end.
+    /// Variants are omitted, because one run may lack them by chance.
     pub silent_faults: Vec<Fault>,
     /// The trace hash, which covers every input, effect, crash and restart.
     pub hash: u64,

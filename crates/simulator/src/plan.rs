@@ -1,9 +1,14 @@
 //! Fault plans: the faults of a run and their intensity, as plain data.
 
 use serde::{Deserialize, Serialize};
-use transport::environment::Choose;
 
-use crate::{Delay, Fault, FaultSet, SimulatorError};
+use crate::{Delay, Fault, FaultSet, Outage, SimulatorError, TriggeredFaults};
+
+/// The shortest chaos phase of a plan that has faults, but states no duration.
+const CHAOS_MIN_NS: u64 = 4_000_000_000;
+
+/// Such a phase has room for about this many episodes of its rarest fault.
+const EPISODES_MIN: u64 = 4;
 
 /// The schedule of a recurring fault: at least one episode in the chaos phase, then more after
 /// random gaps.
@@ -76,6 +81,27 @@ pub struct FaultPlan {
     /// Crashes in which a node loses its disk. They happen only if the workload [replaces the
     /// disk](crate::Workload::replace_disk).
     pub lost_disk: Option<Episodes>,
+    /// The longest delay of a [late duplicate](crate::Environment::late_duplicates), in
+    /// nanoseconds. It applies only with `duplicate_ppm`.
+    pub late_duplicate_ns: u64,
+    /// Whether nodes [resume in a random order](crate::Environment::unordered_resume).
+    pub unordered_resume: bool,
+    /// The step limit for random [slow steps](crate::SlowSteps), in nanoseconds, or zero for none.
+    /// A fifth of them exceed it.
+    pub slow_step_ns: u64,
+    /// The [bandwidth](crate::Environment::bandwidth) of each link.
+    pub bytes_per_s: Option<u64>,
+    /// The faults that [events](crate::Environment::triggers) trigger.
+    pub triggered: Option<TriggeredFaults>,
+    /// One fault that outlasts the protocol's timers.
+    pub outage: Option<Outage>,
+    /// Whether an environment with [`swarm_codec`](crate::Environment::swarm_codec) uses its codec.
+    pub codec: bool,
+    /// The duration of the chaos phase, in nanoseconds. An outage adds its length, and a nonzero
+    /// [`Settings::chaos_ns`](crate::Settings::chaos_ns) overrides both.
+    ///
+    /// If it is zero, a plan with faults gets 4 s, or enough for four episodes of each fault.
+    pub chaos_ns: u64,
 }
 
 impl FaultPlan {
@@ -85,42 +111,7 @@ impl FaultPlan {
         Self::default()
     }
 
-    /// Draws a plan with a random subset of the `enabled` faults, each with a random intensity.
-    ///
-    /// This is swarm testing (Groce, Zhang, Eide, Chen and Regehr, ISSTA 2012): a fault that is
-    /// always on hides the bugs that need it off. Episodes are scaled to `chaos_ns`.
-    ///
-    /// ```
-    /// use simulator::{FaultPlan, FaultSet, Tape};
-    /// let plan = FaultPlan::swarm(&mut Tape::seeded_stream(7, 1), FaultSet::all(), 10_000_000_000);
-    /// assert!(plan.check().is_ok());
-    /// ```
-    pub fn swarm(choices: &mut impl Choose, enabled: FaultSet, chaos_ns: u64) -> Self {
-        let mut plan = Self::none();
-        for fault in enabled.iter() {
-            if choices.choose(2) == 1 {
-                plan.enable(fault, choices, chaos_ns);
-            }
-        }
-        plan
-    }
-
-    /// Draws a plan with all of `faults`, each with a random intensity.
-    ///
-    /// ```
-    /// use simulator::{FaultPlan, FaultSet, Tape};
-    /// let plan = FaultPlan::uniform(&mut Tape::seeded(7), FaultSet::all(), 10_000_000_000);
-    /// assert_eq!(plan.enabled(), FaultSet::all());
-    /// ```
-    pub fn uniform(choices: &mut impl Choose, faults: FaultSet, chaos_ns: u64) -> Self {
-        let mut plan = Self::none();
-        for fault in faults.iter() {
-            plan.enable(fault, choices, chaos_ns);
-        }
-        plan
-    }
-
-    /// Returns the plan with one fault disabled, to simplify a failing run.
+    /// Returns the plan without one fault and its variants, to simplify a failing run.
     ///
     /// ```
     /// use simulator::{Fault, FaultPlan};
@@ -129,14 +120,16 @@ impl FaultPlan {
     /// ```
     #[must_use]
     pub fn without(mut self, fault: Fault) -> Self {
+        self.triggered = self.triggered.and_then(|triggered| triggered.without(fault));
+        self.outage = self.outage.filter(|outage| outage.fault != fault);
         match fault {
-            Fault::Loss => self.loss_ppm = 0,
-            Fault::Duplicate => self.duplicate_ppm = 0,
+            Fault::Loss => (self.loss_ppm, self.bytes_per_s) = (0, None),
+            Fault::Duplicate => (self.duplicate_ppm, self.late_duplicate_ns) = (0, 0),
             Fault::Reorder => {
                 self.reorder = false;
                 (self.reorder_ppm, self.reorder_hold_ns) = (0, 0);
             }
-            Fault::Delay => self.delay = None,
+            Fault::Delay => (self.delay, self.bytes_per_s) = (None, None),
             Fault::Partition => self.partition = None,
             Fault::OneWay => self.one_way = None,
             Fault::Partial => self.partial = None,
@@ -144,11 +137,20 @@ impl FaultPlan {
             Fault::Torn => self.torn = None,
             Fault::SlowDisk => (self.slow_disk, self.slow_sync_ns) = (None, 0),
             Fault::DiskFailure => self.disk_failure = None,
-            Fault::Pause => self.pause = None,
+            Fault::Pause => {
+                self.pause = None;
+                (self.unordered_resume, self.slow_step_ns) = (false, 0);
+            }
             Fault::ClockOffset => self.clock_offset_ns = 0,
             Fault::ClockDrift => self.clock_drift_ppm = 0,
             Fault::ClockJump => (self.clock_jump, self.clock_jump_ns) = (None, 0),
             Fault::LostDisk => self.lost_disk = None,
+            Fault::LateDuplicate => self.late_duplicate_ns = 0,
+            Fault::UnorderedResume => self.unordered_resume = false,
+            Fault::SlowStep => self.slow_step_ns = 0,
+            Fault::Bandwidth => self.bytes_per_s = None,
+            Fault::Triggered => self.triggered = None,
+            Fault::Outage => self.outage = None,
         }
         self
     }
@@ -156,18 +158,21 @@ impl FaultPlan {
     /// Returns the enabled faults.
     #[must_use]
     pub fn enabled(&self) -> FaultSet {
-        Fault::EVERY
-            .into_iter()
-            .filter(|&fault| match fault {
-                Fault::Loss => self.loss_ppm > 0,
-                Fault::Duplicate => self.duplicate_ppm > 0,
-                Fault::Reorder => self.reorder,
-                Fault::Delay => self.delay.is_some(),
-                Fault::ClockOffset => self.clock_offset_ns > 0,
-                Fault::ClockDrift => self.clock_drift_ppm > 0,
-                _ => self.episodes(fault).is_some(),
-            })
-            .collect()
+        FaultSet::exactly(Fault::EVERY.into_iter().filter(|&fault| match fault {
+            Fault::Loss => self.loss_ppm > 0,
+            Fault::Duplicate => self.duplicate_ppm > 0,
+            Fault::Reorder => self.reorder,
+            Fault::Delay => self.delay.is_some(),
+            Fault::ClockOffset => self.clock_offset_ns > 0,
+            Fault::ClockDrift => self.clock_drift_ppm > 0,
+            Fault::LateDuplicate => self.late_duplicate_ns > 0 && self.duplicate_ppm > 0,
+            Fault::UnorderedResume => self.unordered_resume,
+            Fault::SlowStep => self.slow_step_ns > 0,
+            Fault::Bandwidth => self.bytes_per_s.is_some(),
+            Fault::Triggered => self.triggered.is_some(),
+            Fault::Outage => self.outage.is_some(),
+            _ => self.episodes(fault).is_some(),
+        }))
     }
 
     /// Returns the schedule of a fault, if it is enabled and occurs in episodes.
@@ -184,13 +189,18 @@ impl FaultPlan {
             Fault::Pause => self.pause,
             Fault::ClockJump => self.clock_jump,
             Fault::LostDisk => self.lost_disk,
-            Fault::Loss
-            | Fault::Duplicate
-            | Fault::Reorder
-            | Fault::Delay
-            | Fault::ClockOffset
-            | Fault::ClockDrift => None,
+            _ => None,
         }
+    }
+
+    /// The duration of the chaos phase, without an outage.
+    pub(crate) fn phase_ns(&self) -> u64 {
+        if self.chaos_ns > 0 || self.enabled().is_empty() {
+            return self.chaos_ns;
+        }
+        let episodes = Fault::EVERY.into_iter().filter_map(|fault| self.episodes(fault));
+        let phases_ns = episodes.map(|it| (it.gap_ns + it.length_ns) * EPISODES_MIN);
+        phases_ns.fold(CHAOS_MIN_NS, u64::max)
     }
 
     /// Validates the plan.
@@ -217,6 +227,8 @@ impl FaultPlan {
             ("slow_sync_ns", self.slow_sync_ns),
             ("clock_offset_ns", self.clock_offset_ns),
             ("clock_jump_ns", self.clock_jump_ns),
+            ("late_duplicate_ns", self.late_duplicate_ns),
+            ("slow_step_ns", self.slow_step_ns),
         ];
         for (field, span_ns) in spans {
             if span_ns > Delay::LONGEST_NS {
@@ -251,62 +263,9 @@ impl FaultPlan {
             }
         }
 
+        self.triggered.map_or(Ok(()), TriggeredFaults::check)?;
+        self.outage.map_or(Ok(()), Outage::check)?;
         self.delay.as_ref().map_or(Ok(()), Delay::check)
-    }
-
-    fn enable(&mut self, fault: Fault, choices: &mut impl Choose, chaos_ns: u64) {
-        let mut pick = |options: &[u64]| options[choices.choose(options.len() as u64) as usize];
-        let share = |parts: u64| (chaos_ns / parts).clamp(1, Delay::LONGEST_NS);
-        let mut episodes = || {
-            let gap_ns = share(pick(&[2, 5, 10, 20]));
-            let length_ns = share(pick(&[200, 50, 20, 10]));
-            Some(Episodes { gap_ns, length_ns })
-        };
-
-        match fault {
-            Fault::Partition => self.partition = episodes(),
-            Fault::OneWay => self.one_way = episodes(),
-            Fault::Partial => self.partial = episodes(),
-            Fault::Crash => self.crash = episodes(),
-            Fault::Torn => self.torn = episodes(),
-            Fault::DiskFailure => self.disk_failure = episodes(),
-            Fault::Pause => self.pause = episodes(),
-            Fault::LostDisk => self.lost_disk = episodes(),
-            Fault::SlowDisk => {
-                self.slow_disk = episodes();
-                self.slow_sync_ns = pick(&[2_000_000, 20_000_000, 200_000_000]);
-            }
-            Fault::ClockJump => {
-                self.clock_jump = episodes();
-                self.clock_jump_ns = pick(&[10_000_000, 1_000_000_000, 3_600_000_000_000]);
-            }
-            Fault::Loss => self.loss_ppm = pick(&[1_000, 10_000, 50_000, 200_000]) as u32,
-            Fault::Duplicate => self.duplicate_ppm = pick(&[1_000, 10_000, 50_000, 200_000]) as u32,
-            Fault::Reorder => {
-                self.reorder = true;
-                self.reorder_ppm = pick(&[10_000, 50_000, 200_000]) as u32;
-                self.reorder_hold_ns = pick(&[30_000_000, 100_000_000]);
-            }
-            Fault::Delay => {
-                self.delay = Some(match pick(&[0, 1, 2]) {
-                    0 => {
-                        Delay::Uniform { min_ns: 100_000, max_ns: pick(&[10_000_000, 50_000_000]) }
-                    }
-                    1 => Delay::Exponential {
-                        min_ns: 50_000,
-                        mean_ns: pick(&[5_000_000, 30_000_000]),
-                    },
-                    _ => Delay::LongTail {
-                        min_ns: pick(&[500_000, 2_000_000]),
-                        max_ns: 5_000_000_000,
-                    },
-                });
-            }
-            Fault::ClockOffset => {
-                self.clock_offset_ns = pick(&[1_000_000, 1_000_000_000, 3_600_000_000_000]);
-            }
-            Fault::ClockDrift => self.clock_drift_ppm = pick(&[50, 500, 10_000, 100_000]) as u32,
-        }
     }
 }
 
@@ -316,33 +275,27 @@ mod tests {
     use crate::Tape;
 
     #[test]
-    fn swarm_enables_each_fault_half_the_time() {
-        let mut on = [0_u32; Fault::ALL.len()];
-        for seed in 0..1_000 {
-            let mut tape = Tape::seeded_stream(seed, 1);
-            let plan = FaultPlan::swarm(&mut tape, FaultSet::all(), 10_000_000_000);
-            assert_eq!(plan.check(), Ok(()));
-            plan.enabled().iter().for_each(|fault| on[fault as usize] += 1);
-        }
-        assert!(on.iter().all(|count| (400..600).contains(count)), "{on:?}");
-    }
-
-    #[test]
-    fn swarm_draws_only_enabled_faults() {
-        let enabled: FaultSet = [Fault::Crash, Fault::Loss].into_iter().collect();
-        for seed in 0..100 {
-            let plan = FaultPlan::swarm(&mut Tape::seeded(seed), enabled, 1_000_000_000);
-            assert!(plan.enabled().iter().all(|fault| enabled.contains(fault)));
-        }
-    }
-
-    #[test]
-    fn each_fault_can_be_enabled_alone() {
+    fn removing_a_fault_removes_its_variants() {
+        let all = FaultPlan::uniform(&mut Tape::seeded(1), FaultSet::all(), CHAOS_MIN_NS);
         for fault in Fault::EVERY {
-            let only: FaultSet = [fault].into_iter().collect();
-            let plan = FaultPlan::uniform(&mut Tape::seeded(3), only, 1_000_000_000);
-            assert_eq!((plan.enabled(), plan.check()), (only, Ok(())));
+            let left = all.clone().without(fault).enabled();
+            let mut allowed = FaultSet::all();
+            allowed.remove(fault);
+            assert!(left.iter().all(|other| allowed.contains(other)), "{fault}: {left}");
         }
+
+        let nothing = Fault::ALL.into_iter().fold(all, FaultPlan::without);
+        assert_eq!(nothing, FaultPlan { chaos_ns: CHAOS_MIN_NS, ..FaultPlan::none() });
+    }
+
+    #[test]
+    fn chaos_phase_has_room_for_episodes() {
+        let crash = |gap_ns| Some(Episodes { gap_ns, length_ns: 1 });
+        let plan = |gap_ns| FaultPlan { crash: crash(gap_ns), ..FaultPlan::none() };
+        assert_eq!(FaultPlan::none().phase_ns(), 0);
+        assert_eq!(plan(1).phase_ns(), CHAOS_MIN_NS);
+        assert!(plan(CHAOS_MIN_NS).phase_ns() > 3 * CHAOS_MIN_NS);
+        assert_eq!(FaultPlan { chaos_ns: 7, ..plan(1) }.phase_ns(), 7);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 //!
 //! 1. Every node recovers from an empty log and receives [`Input::Start`]. Then the workload
 //!    starts.
-//! 2. The *chaos phase* lasts until `chaos_ns`, or until the workload ends it. Faults are injected
-//!    only in this phase.
+//! 2. The *chaos phase* lasts as long as the settings or else the plan say, or until the workload
+//!    ends it. Faults are injected only in this phase.
 //! 3. *Healing* repairs links and disks, delivers messages in flight within the normal latency,
 //!    resumes paused nodes and restarts crashed ones. Clocks keep their drift. The workload must
 //!    then finish within `progress_ns`.
@@ -17,10 +17,9 @@ use std::time::Duration;
 use transport::{Input, NodeId};
 
 use crate::configs::Configs;
-use crate::notes::Notes;
 use crate::queue::Queue;
 use crate::spin::SpinDetector;
-use crate::state::{Epilogue, Event, EventOf, Mark, SimState};
+use crate::state::{Event, EventOf, Mark, SimState};
 use crate::timeline::Deferred;
 use crate::trace::{Listener, TraceEvent};
 use crate::triggers::Trigger;
@@ -77,7 +76,7 @@ pub(crate) fn run_traced<P: Simulated>(
     observer: &mut dyn Observer<P>,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
-    let (mut outcome, mut rest, _) =
+    let (mut outcome, mut rest) =
         run_deferred(listener, setup, configs, workload, observer, tape, &|_| {})?;
     rest.flush(&mut outcome.timeline);
     Ok(outcome)
@@ -87,14 +86,15 @@ pub(crate) fn run_traced<P: Simulated>(
 /// may continue the run once the workload is done.
 pub(crate) fn run_deferred<P: Simulated>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
-    (settings, environment): (&Settings, Environment<P>),
+    (settings, mut environment): (&Settings, Environment<P>),
     configs: &[P::Config],
     workload: &mut dyn Workload<P>,
     observer: &mut dyn Observer<P>,
     tape: Tape,
     settle: &dyn Fn(&mut Run<'_, P>),
-) -> Result<(Outcome, Deferred, Notes), SimulatorError> {
+) -> Result<(Outcome, Deferred), SimulatorError> {
     settings.check()?;
+    environment.complete(&settings.plan);
     let slow = environment.slow;
     slow.check()?;
     environment.triggered.map_or(Ok(()), TriggeredFaults::check)?;
@@ -102,7 +102,6 @@ pub(crate) fn run_deferred<P: Simulated>(
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
     }
 
-    let mut no_observer = ();
     let mut run = Run {
         settings,
         slow,
@@ -142,16 +141,7 @@ pub(crate) fn run_deferred<P: Simulated>(
 
     run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
     let deferred = core::mem::take(&mut run.sim.engine.deferred);
-    let outcome = run.take_outcome();
-    let notes = run.sim.engine.notes;
-
-    if let Some(Epilogue { timer, is_checked: false }) = run.sim.engine.epilogue {
-        run.observer = &mut no_observer;
-        run.sim.engine.listener = None;
-        // The verdict is final, so a panic only ends the epilogue. Its hook still prints it.
-        let _ = catch_unwind(AssertUnwindSafe(|| run.epilogue(timer)));
-    }
-    Ok((outcome, deferred, notes))
+    Ok((run.take_outcome(), deferred))
 }
 
 /// A run in progress. Workload and observer are trait objects, so that the event loop is compiled
@@ -192,11 +182,14 @@ impl<P: Simulated> Run<'_, P> {
         self.workload.start(&mut WorkloadContext { sim });
 
         self.plan_episodes();
-        self.sim.engine.queue.push(self.settings.chaos_ns, Event::Heal);
+        self.plan_outage();
+        self.sim.engine.queue.push(self.sim.engine.phase.end_ns, Event::ChaosEnd);
         self.event_loop();
         settle(self);
-        if let Some(Epilogue { timer, is_checked: true }) = self.sim.engine.epilogue {
-            self.epilogue(timer);
+        if let Some(timer) = self.sim.engine.epilogue.filter(|_| self.is_running()) {
+            let sim = &mut self.sim;
+            self.workload.on_timer(timer, &mut WorkloadContext { sim });
+            self.event_loop();
         }
 
         let sim = &self.sim;
@@ -205,14 +198,6 @@ impl<P: Simulated> Run<'_, P> {
             if let Err(violation) = self.observer.at_end(&Cluster { sim, configs }) {
                 self.sim.engine.violate(&violation.rule, violation.detail);
             }
-        }
-    }
-
-    fn epilogue(&mut self, timer: u64) {
-        if self.is_running() {
-            let sim = &mut self.sim;
-            self.workload.on_timer(timer, &mut WorkloadContext { sim });
-            self.event_loop();
         }
     }
 
@@ -304,7 +289,11 @@ impl<P: Simulated> Run<'_, P> {
             Event::Triggered { node, incarnation, trigger } => {
                 self.begin_triggered(node, incarnation, trigger)
             }
-            Event::Heal => self.heal(),
+            Event::Outage => self.begin_outage(),
+            Event::ChaosEnd if self.sim.engine.now_ns < self.sim.engine.phase.end_ns => {
+                self.sim.engine.queue.push(self.sim.engine.phase.end_ns, Event::ChaosEnd);
+            }
+            Event::ChaosEnd | Event::Heal => self.heal(),
             #[cfg(feature = "checker")]
             Event::Alarm => {}
         }
@@ -317,7 +306,7 @@ impl<P: Simulated> Run<'_, P> {
         }
 
         engine.is_healed = true;
-        self.reached_chaos_end = engine.now_ns >= self.settings.chaos_ns;
+        self.reached_chaos_end = engine.now_ns >= engine.phase.end_ns;
         engine.mark(Mark::Heal, 0, 0);
         if !self.settings.plan.enabled().is_empty() || self.episodes > 0 {
             engine.note(|| "all faults healed".to_owned());
@@ -327,7 +316,7 @@ impl<P: Simulated> Run<'_, P> {
         let engine = &mut self.sim.engine;
         engine.trace(TraceEvent::Expedited { latest_ns });
         let had_cut = !engine.network.cut_links().is_empty();
-        engine.end_partition(engine.network.blocked_since_ns());
+        engine.end_fault(engine.network.blocked_since_ns());
         engine.network.heal(self.settings, latest_ns);
         if had_cut {
             let text = "partition healed";
@@ -365,6 +354,7 @@ impl<P: Simulated> Run<'_, P> {
         let mut silent_faults = Vec::new();
         if self.reached_chaos_end && engine.violation.is_none() {
             silent_faults = engine.counts.silent(self.settings.plan.enabled());
+            silent_faults.retain(|fault| !fault.is_variant());
         }
 
         Outcome {

@@ -41,7 +41,8 @@ pub struct Settings {
     pub sync: Delay,
     /// The faults of the chaos phase. Default: none.
     pub plan: FaultPlan,
-    /// The duration of the chaos phase, in which faults are injected. Default: 0.
+    /// The duration of the chaos phase, in which faults are injected. By default it is 0, which
+    /// leaves it to [the plan](FaultPlan::chaos_ns).
     pub chaos_ns: u64,
     /// The time after the chaos phase within which the workload must finish. Default: 60 s.
     pub progress_ns: u64,
@@ -95,8 +96,9 @@ impl Settings {
         if self.nodes > Self::NODES_MAX {
             return Err(SimulatorError::TooManyNodes { nodes: self.nodes });
         }
-        if self.chaos_ns > Self::CHAOS_MAX_NS {
-            return Err(SimulatorError::ChaosTooLong { chaos_ns: self.chaos_ns });
+        let chaos_ns = self.chaos_ns.max(self.plan.chaos_ns);
+        if chaos_ns > Self::CHAOS_MAX_NS {
+            return Err(SimulatorError::ChaosTooLong { chaos_ns });
         }
         self.delay.check()?;
         self.sync.check()?;

@@ -13,11 +13,14 @@ mod drawing;
 mod eventually;
 mod factory;
 mod history;
+mod kinds;
+mod notes;
 mod observers;
 
 mod operator;
 pub use operator::OPERATOR_TIMER;
 
+mod patience;
 mod rejections;
 
 mod replay;
@@ -48,12 +51,11 @@ use transport::{FinalEvent, Process, RequestId, RequestOutcome};
 
 use crate::{FaultSet, Simulated, SimulatorError};
 
-/// Simulates a service with three clients under random faults, once per seed, and checks that
-/// each history is linearizable. It stops at the first failing seed.
+/// Simulates a service with three clients under random faults, once per seed, and checks
+/// linearizability and liveness. It stops at the first failing seed.
 ///
-/// `configs[i]` configures `NodeId(i)`, and [`Campaign::test`] describes the other arguments. Prefer
-/// that method: it also minimizes and draws a failure, and it fails if an operation stalls, which
-/// is only a [note](SimulationReport::notes) here.
+/// This is short for [`Campaign::new`], [`Campaign::test`] and [`Test::simulate`], which describe
+/// the arguments. A [`Test`] also minimizes and draws a failure.
 ///
 /// # Errors
 ///
@@ -69,7 +71,7 @@ where
     P: Simulated + Process<Event: FinalEvent>,
     M: Model,
 {
-    Trial::default().simulate::<P, M>(configs, model, generate, outcome_of, seeds)
+    Campaign::<P>::new(configs).test(model, generate, outcome_of).simulate(seeds)
 }
 
 /// The clients and faults of a [`Campaign`].
@@ -86,9 +88,10 @@ pub struct Trial {
     pub clients: u32,
     /// The approximate number of operations per client in the chaos phase. Default: 40.
     pub operations: u32,
-    /// The duration of the chaos phase. Default: 4 s.
+    /// The duration of the chaos phase, which an [outage](crate::Outage) extends. Default: 4 s.
     pub chaos: Duration,
-    /// The enabled faults. Each seed uses a random subset. Default: all.
+    /// The enabled faults. Each seed uses a random subset. A fault that is
+    /// [named](FaultSet::named) must occur, or the verdict is unknown. Default: all.
     pub faults: FaultSet,
 }
 
@@ -101,26 +104,6 @@ impl Default for Trial {
 
 impl Trial {
     fn chaos_ns(&self) -> u64 {
-        u64::try_from(self.chaos.as_nanos()).unwrap_or(u64::MAX)
-    }
-
-    /// Like [`simulate`], with these settings.
-    ///
-    /// # Errors
-    ///
-    /// The same as [`run`](crate::run).
-    pub fn simulate<P, M>(
-        &self,
-        configs: &[P::Config],
-        model: &M,
-        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        outcome_of: impl Fn(P::Event) -> Option<RequestOutcome<M::Output>>,
-        seeds: Range<u64>,
-    ) -> Result<SimulationReport, SimulatorError>
-    where
-        P: Simulated + Process<Event: FinalEvent>,
-        M: Model,
-    {
-        Campaign::<P>::new(configs).trial(self.clone()).simulate(model, generate, outcome_of, seeds)
+        u64::try_from(self.chaos.as_nanos()).unwrap_or(u64::MAX).max(1)
     }
 }

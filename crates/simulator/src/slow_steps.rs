@@ -20,7 +20,7 @@ use crate::run::Run;
 use crate::state::{Event, NEVER, Node};
 use crate::timeline::duration;
 use crate::trace::Condition;
-use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
+use crate::{Delay, Fault, Simulated, SimulatorError, Tape, WorkloadContext};
 
 /// The settings for slow steps. By default there are none, and no keepalives are repeated.
 ///
@@ -205,12 +205,17 @@ impl<P: Simulated> Run<'_, P> {
         if engine.is_healed && length_ns.is_none() {
             return;
         }
+        if let (None, Some(at_ns)) = (length_ns, engine.phase.postponed(engine.now_ns)) {
+            state.timing.next.0 = at_ns;
+            return;
+        }
 
         let length_ns = length_ns.unwrap_or_else(|| 1 + engine.tape.draw(self.slow.longest_ns));
         let busy = Busy { began_ns: engine.now_ns, end_ns: engine.now_ns + length_ns };
         state.timing.next.0 = self.slow.draw_next(busy.end_ns, &mut engine.tape);
         (state.timing.busy, state.timing.monitor.is_slow) = (Some(busy), true);
 
+        engine.counts.add(Fault::SlowStep, 1);
         engine.hasher.word(length_ns);
         engine.note_change(node, Condition::Paused, move || {
             format!("a step of n{node} takes {}", duration(length_ns))

@@ -1,6 +1,6 @@
 //! Simulation state: the nodes, the network between them, and the counters.
 
-use core::fmt::Debug;
+use core::fmt::{self, Debug};
 use core::hash::Hash;
 use std::collections::VecDeque;
 
@@ -9,7 +9,7 @@ use transport::{Effects, NodeId, Process, Recover};
 
 use crate::clock::Clock;
 use crate::network::{Network, Route};
-use crate::notes::{Misaddressed, Notes};
+use crate::outage::Phase;
 use crate::queue::Queue;
 use crate::slow_steps::SlowStepState;
 use crate::stored_log::NodeLog;
@@ -98,6 +98,9 @@ pub(crate) enum Event<M, Q> {
         incarnation: u32,
         trigger: usize,
     },
+    Outage,
+    /// The planned end of the chaos phase, which an outage may have postponed since.
+    ChaosEnd,
     Heal,
     /// Does nothing but advance the time.
     #[cfg(feature = "checker")]
@@ -149,12 +152,25 @@ pub(crate) enum Early {
     Success,
 }
 
-/// More work for the workload after it is done, which begins with this timer.
-#[derive(Clone, Copy)]
-pub(crate) struct Epilogue {
-    pub(crate) timer: u64,
-    /// Whether it is part of the run. Otherwise it follows the outcome, and nothing observes it.
-    pub(crate) is_checked: bool,
+/// The longest timer that a node has set, and the longest pause, partition or outage.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Longest {
+    pub(crate) timer_ns: u64,
+    pub(crate) fault_ns: u64,
+}
+
+/// A message to a node that does not exist.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Misaddressed {
+    from: NodeId,
+    to: NodeId,
+}
+
+impl fmt::Display for Misaddressed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { from, to } = self;
+        write!(f, "messages from {from} to the unknown node {to} are dropped; IDs start at n0")
+    }
 }
 
 /// Faults that wait for the node's next fsync.
@@ -204,10 +220,12 @@ impl<P: Process> Node<P> {
         }
     }
 
-    pub(crate) fn end_pause(&mut self, engine: &mut Engine<P>) {
+    pub(crate) fn end_pause(&mut self, engine: &mut Engine<P>)
+    where
+        P: Simulated,
+    {
         if self.paused_by.take().is_some() {
-            let longest_ns = &mut engine.notes.longest_pause_ns;
-            *longest_ns = (engine.now_ns - self.paused_at_ns).max(*longest_ns);
+            engine.end_fault(Some(self.paused_at_ns));
         }
     }
 
@@ -232,8 +250,10 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) sync: Delay,
     pub(crate) slow_sync_ns: u64,
     pub(crate) counts: FaultCounts,
-    /// The lengths of the longest pause and partition.
-    pub(crate) notes: Notes,
+    pub(crate) phase: Phase,
+    pub(crate) longest: Longest,
+    /// The number of timers that have fired.
+    pub(crate) wakes: u64,
     /// The number of delivered messages.
     pub(crate) messages: u64,
     pub(crate) timeline: Timeline,
@@ -250,7 +270,8 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) violation: Option<Violation>,
     /// The time by which the workload may exceed `Settings::progress_ns`.
     pub(crate) grace_ns: u64,
-    pub(crate) epilogue: Option<Epilogue>,
+    /// The timer with which the workload begins more work after it is done.
+    pub(crate) epilogue: Option<u64>,
     /// The first message to an unknown node.
     pub(crate) misaddressed: Option<Misaddressed>,
 }
@@ -297,7 +318,7 @@ impl<P: Simulated> Engine<P> {
 
         let (receiver, to) = (to, to.0);
         let (mut message, mut leaves_ns) = (message, Some(self.now_ns));
-        if self.environment.codec.is_some() || self.environment.bandwidth.is_some() {
+        if self.environment.codec.is_some() || self.environment.bytes_per_s.is_some() {
             leaves_ns = self.serialize(from, to, &mut message);
         }
 
@@ -344,15 +365,13 @@ impl<P: Simulated> Engine<P> {
             None => {}
         }
 
-        match self.environment.bandwidth.as_ref().filter(|_| !self.is_healed && from != to) {
-            Some(bandwidth) => self.network.occupy(
-                self.now_ns,
-                from as usize,
-                to as usize,
-                bandwidth.time_ns(message),
-            ),
-            None => Some(self.now_ns),
-        }
+        let is_limited = !self.is_healed && from != to;
+        let Some(bytes_per_s) = self.environment.bytes_per_s.filter(|_| is_limited) else {
+            return Some(self.now_ns);
+        };
+        self.counts.add(Fault::Bandwidth, 1);
+        let time_ns = self.environment.size(message).saturating_mul(1_000_000_000) / bytes_per_s;
+        self.network.occupy(self.now_ns, from as usize, to as usize, time_ns)
     }
 
     /// Passes a record through the codec, if there is one.
@@ -406,11 +425,10 @@ impl<P: Simulated> Engine<P> {
         });
     }
 
-    /// Records the length of a partition that ends now.
-    pub(crate) fn end_partition(&mut self, began_ns: Option<u64>) {
+    /// Records the length of a pause or partition that ends now.
+    pub(crate) fn end_fault(&mut self, began_ns: Option<u64>) {
         let length_ns = began_ns.map_or(0, |began_ns| self.now_ns - began_ns);
-        let longest_ns = &mut self.notes.longest_partition_ns;
-        *longest_ns = length_ns.max(*longest_ns);
+        self.longest.fault_ns = self.longest.fault_ns.max(length_ns);
     }
 
     /// Records that links have failed or recovered.
@@ -478,7 +496,9 @@ impl<P: Simulated> SimState<P> {
             sync: settings.sync,
             slow_sync_ns: plan.slow_sync_ns,
             counts,
-            notes: Notes::default(),
+            phase: Phase::new(settings),
+            longest: Longest::default(),
+            wakes: 0,
             messages: 0,
             timeline: Timeline::new(settings.timeline_max),
             deferred: Deferred::default(),

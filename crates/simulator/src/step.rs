@@ -78,6 +78,7 @@ impl<P: Simulated> Run<'_, P> {
         state.wake_at_ns = NEVER;
         let deadline = state.process.as_ref().and_then(|process| process.deadline());
         if deadline.is_some_and(|deadline| state.clock.monotonic(now_ns) >= deadline) {
+            self.sim.engine.wakes += 1;
             self.step(node, Input::Wake);
         } else {
             arm_timer(state, &mut self.sim.engine, node);
@@ -122,6 +123,7 @@ impl<P: Simulated> Run<'_, P> {
 
         let mut held = core::mem::take(&mut self.sim.nodes[node as usize].held);
         if self.sim.engine.environment.resumes_unordered {
+            self.sim.engine.counts.add(Fault::UnorderedResume, u64::from(held.len() > 1));
             held = shuffle_sources(held, self.settings.nodes, &mut self.sim.engine.tape);
         }
         for event in held {
@@ -451,6 +453,10 @@ pub(crate) fn arm_timer<P: Simulated>(state: &mut Node<P>, engine: &mut Engine<P
         return;
     };
     let at_ns = state.clock.reached_at(deadline).max(engine.now_ns);
+    if at_ns - engine.now_ns > engine.longest.timer_ns && at_ns != NEVER {
+        let length_ns = deadline.since(state.clock.monotonic(engine.now_ns)).as_nanos() as u64;
+        engine.longest.timer_ns = engine.longest.timer_ns.max(length_ns);
+    }
     if at_ns < state.wake_at_ns {
         state.wake_at_ns = at_ns;
         engine.queue.push(at_ns, Event::Wake { node });

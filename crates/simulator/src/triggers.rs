@@ -7,7 +7,7 @@
 //! 2. When an event first occurs, the run draws the probability with which it triggers a fault.
 //! 3. The fault begins at once or after a short delay, unless the node has crashed in between.
 //! 4. At most [`CONCURRENT_MAX`] faults of one event overlap, so that the cluster still makes
-//!    progress. Like all faults, they end with the chaos phase.
+//!    progress. None begins in the wait of an outage, and all end with the chaos phase.
 //!
 //! Every decision is a choice of the run's tape in which zero means no fault, so these faults
 //! replay and shrink like any other.
@@ -79,6 +79,12 @@ impl TriggeredFaults {
         Some(Self::new(faults.collect(), length)).filter(|faults| faults.kinds().count() > 0)
     }
 
+    /// Removes one kind of fault. Returns `None` if no other is left.
+    pub(crate) fn without(self, fault: Fault) -> Option<Self> {
+        let others: FaultSet = self.kinds().filter(|kind| *kind != fault).collect();
+        (!others.is_empty()).then(|| Self::new(others, Duration::from_nanos(self.length_ns)))
+    }
+
     fn kinds(self) -> impl Iterator<Item = Fault> + Clone {
         let kinds = [
             (self.partition, Fault::Partition),
@@ -112,8 +118,8 @@ impl<P: Process> Environment<P> {
     /// the process and the effects of that step, and returns a phrase such as `"wins an
     /// election"`. The event `"restarts"` needs no detector.
     ///
-    /// A [`Campaign`](crate::Campaign) then draws the faults for each seed. For a single run, also
-    /// call [`triggered_faults`](Self::triggered_faults).
+    /// A drawn [`FaultPlan`](crate::FaultPlan) selects the faults. To select them yourself, call
+    /// [`triggered_faults`](Self::triggered_faults).
     ///
     /// ```
     /// use simulator::Environment;
@@ -204,6 +210,9 @@ impl<P: Simulated> Run<'_, P> {
         if engine.is_healed || state.incarnation != incarnation {
             return;
         }
+        if engine.phase.is_waiting(engine.now_ns) {
+            return;
+        }
 
         let mut possible = faults.kinds().filter(|fault| match fault {
             Fault::Partition | Fault::OneWay => engine.node_count > 1,
@@ -218,6 +227,7 @@ impl<P: Simulated> Run<'_, P> {
         *end_ns = engine.now_ns + length_ns;
 
         let name = *name;
+        engine.counts.add(Fault::Triggered, 1);
         engine.mark(Mark::Episode, node, fault as u32);
         engine.note(move || format!("n{node} {name}, which triggers a fault"));
         self.episodes += 1;
@@ -236,7 +246,7 @@ impl<P: Simulated> Run<'_, P> {
 
     /// Separates a node from the others, in one or both directions. In a third of the cases some
     /// peers stay on its side, and may or may not form a quorum with it.
-    fn isolate(&mut self, node: usize, fault: Fault, length_ns: u64) {
+    pub(crate) fn isolate(&mut self, node: usize, fault: Fault, length_ns: u64) {
         let mut rest = self.shuffled();
         rest.retain(|&other| other != node);
         let tape = &mut self.sim.engine.tape;

@@ -229,7 +229,7 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     /// Use this for a fixed partition instead of the plan's random ones. Messages in flight on
     /// these links are dropped too. Drops count as [`Fault::Partial`](crate::Fault::Partial).
     /// Returns `false` and cuts nothing if a node is not in the cluster, or if the chaos phase is
-    /// over, so the run needs a nonzero `chaos_ns`.
+    /// over, so a run without a fault plan needs a nonzero `chaos_ns`.
     ///
     /// ```
     /// # use simulator::*;

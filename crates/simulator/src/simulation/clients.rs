@@ -9,7 +9,7 @@
 //! | unknown, a crash of the node, or no response for two seconds | indeterminate: it may take effect at any later time | the same |
 //!
 //! The first of several clients moves only after a failure, so that the load continues while the
-//! others wait for unresponsive nodes.
+//! others wait for unresponsive nodes. In an outage, clients slow down, but keep visiting every node.
 //!
 //! If clients retry, an operation with an unknown outcome stays pending while its request is
 //! resent. A client stops once it has completed an operation after the chaos phase.
@@ -17,7 +17,6 @@
 //! Without a specification, an operation is complete once it is sent, and clients stop at healing.
 
 use std::fmt::Debug;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
@@ -25,13 +24,13 @@ use transport::internal::SortedMap;
 use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome, Time};
 
 use super::description::Description;
+use super::patience::Patience;
 use super::responses::{Responses, fingerprint};
-use super::runner::Stalls;
 use super::scenario::{FAIR_STREAM, Scenario};
 use super::stalls::{PROBE_TIMER, Prober, Repeating, Suspect};
 use super::stuck_nodes::{EPILOGUE_TIMER, NodeProber};
 use super::unanswered::{GIVE_UP_TIMER, Unanswered};
-use crate::state::{Early, Epilogue};
+use crate::state::Early;
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -77,10 +76,7 @@ pub(super) struct ClientOptions {
     /// The longest pause between two operations.
     pub(super) pause_ns: u64,
     pub(super) has_retries: bool,
-    pub(super) stalls: Stalls,
-    /// Whether to probe the nodes even if a stuck one is no violation.
-    pub(super) names_stuck_node: bool,
-    pub(super) probe_pauses: u32,
+    pub(super) patience: Patience,
 }
 
 /// The source of a new configuration for each restart.
@@ -101,7 +97,7 @@ struct Client<Q> {
     /// Another target, for one attempt.
     detour: Option<NodeId>,
     /// How many more detours may end without a definite outcome.
-    patience: u32,
+    detours_left: u32,
     /// The current operation, if it must not stall.
     watched: Option<Suspect>,
     /// The last operation whose outcome was unknown after the chaos phase.
@@ -128,6 +124,10 @@ struct Retry<Q> {
     count: u32,
 }
 
+const fn detours_max(client: u32, clients: u32) -> u32 {
+    if client == 0 && clients > 1 { 0 } else { UNKNOWN_DETOURS_MAX }
+}
+
 impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
     pub(super) fn new(
         scenario: Scenario,
@@ -138,7 +138,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         let client = |home| Client {
             home,
             detour: None,
-            patience: if home == 0 && scenario.clients > 1 { 0 } else { UNKNOWN_DETOURS_MAX },
+            detours_left: detours_max(home, scenario.clients),
             watched: None,
             suspect: None,
             pending: None,
@@ -153,8 +153,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             clients: (0..scenario.clients).map(client).collect(),
             recorder: Recorder::new(),
             responses: Responses::new(),
-            prober: Prober::new(description),
-            node_prober: NodeProber::new(description, scenario.seed, options.probe_pauses),
+            prober: Prober::new(description, options.patience.stall_pauses),
+            node_prober: NodeProber::new(description, scenario.seed, options.patience.node_pauses),
             unanswered: Unanswered::default(),
             turns: 0,
             attempts: 0,
@@ -183,7 +183,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         let client = &mut self.clients[index];
         let resuming =
             cx.nodes().find(|node| pause_end_ns(*node, cx).is_some_and(|ns| ns <= soon_ns));
-        if resuming.is_some() && client.patience > 0 {
+        if resuming.is_some() && client.detours_left > 0 {
             client.detour = resuming;
         }
 
@@ -199,6 +199,9 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
     fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
         if self.clients[index].is_done {
             return;
+        }
+        if cx.sim.engine.phase.is_waiting(cx.now().as_nanos()) {
+            self.clients[index].detours_left = detours_max(index as u32, self.scenario.clients);
         }
         let Some(node) = self.target(index, cx) else {
             return self.fail_over(index, cx);
@@ -219,9 +222,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             self.choices.clear();
             let mut choices = Repeating::new(&mut self.choices, &mut cx.sim.engine.tape);
             let (input, body) = (self.description.generate)(request, &mut choices);
-            let is_watched = cx.is_healed()
-                && self.options.stalls != Stalls::Unchecked
-                && !(self.description.may_block)(&input);
+            let is_watched = cx.is_healed() && !(self.description.may_block)(&input);
             client.watched = is_watched
                 .then(|| Suspect { input: format!("{input:?}"), choices: self.choices.clone() });
 
@@ -258,7 +259,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         // The choice zero is the mean pause, so that shrinking does not multiply the operations.
         let range_ns = self.options.pause_ns.max(1);
         let pause_ns = (cx.choose(range_ns) + range_ns / 2) % range_ns;
-        cx.set_timer(PAUSE_MIN + Duration::from_nanos(pause_ns), index as u64);
+        cx.set_timer(cx.pace(PAUSE_MIN + Duration::from_nanos(pause_ns)), index as u64);
     }
 
     /// Schedules an operation at a random node. The choice zero stays at `home`.
@@ -268,7 +269,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         client.home = home.0;
         client.detour = drawn
             .map(|node| NodeId(node as u32))
-            .filter(|node| *node != home && client.patience > 0);
+            .filter(|node| *node != home && client.detours_left > 0);
         self.pause(index, cx);
     }
 
@@ -317,14 +318,29 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             }
             RequestOutcome::Unknown => {
                 client.suspect = client.watched.take().or(client.suspect.take());
-                client.patience = client.patience.saturating_sub(client.detour.is_some().into());
-                self.fail_over(index, cx);
+                self.on_unknown(index, cx);
                 self.recorder.info(operation, now_ns)
             }
         };
         if let Err(error) = recorded {
             cx.violate(Violation::new("workload", error.to_string()));
         }
+    }
+
+    fn on_unknown(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
+        let client = &mut self.clients[index];
+        if cx.is_healed() || !cx.sim.engine.phase.is_waiting(cx.now().as_nanos()) {
+            client.detours_left =
+                client.detours_left.saturating_sub(client.detour.is_some().into());
+            return self.fail_over(index, cx);
+        }
+
+        // A node that is unresponsive early in an outage may serve once its timers have expired.
+        if client.detour.take().is_none() {
+            client.home += 1;
+        }
+        let pause = PAUSE_MIN + Duration::from_nanos(self.options.pause_ns / 2);
+        cx.set_timer(cx.back_off(pause), index as u64);
     }
 
     fn on_success(&mut self, index: usize, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
@@ -340,11 +356,9 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         }
     }
 
-    /// Begins the epilogue, unless the run already has a liveness failure.
+    /// Begins the epilogue, unless the run already has a stall.
     fn probe_nodes(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        let is_unanswered =
-            self.description.requires_responses && self.unanswered.violation().is_some();
-        if self.prober.stall.is_none() && !is_unanswered {
+        if self.prober.stall.is_none() {
             self.node_prober.start(self.prober.last_id, cx);
         }
     }
@@ -355,10 +369,7 @@ where
     P: Simulated + Process<Event: FinalEvent>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        let is_checked = self.description.probes_nodes;
-        if is_checked || self.options.names_stuck_node {
-            cx.sim.engine.epilogue = Some(Epilogue { timer: EPILOGUE_TIMER, is_checked });
-        }
+        cx.sim.engine.epilogue = self.description.probes_nodes.then_some(EPILOGUE_TIMER);
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));
     }
 
@@ -412,13 +423,7 @@ where
             return;
         }
 
-        // A caller of plain `simulate` need not handle events that come after the client's timeout.
-        let outcome_of = || (self.description.outcome_of)(event);
-        let ended = match (waiting, self.options.stalls) {
-            (Some(_), _) | (_, Stalls::Violation) => outcome_of(),
-            _ => catch_unwind(AssertUnwindSafe(outcome_of)).unwrap_or(None),
-        };
-        let Some(ended) = ended else {
+        let Some(ended) = (self.description.outcome_of)(event) else {
             return;
         };
 
@@ -463,7 +468,9 @@ where
             self.clients.iter_mut().for_each(|client| client.is_done = true);
         }
         self.fair_from = Some(cx.now() + FAIR_AFTER);
-        self.unanswered.on_heal(self.description.requires_responses, cx);
+        if self.description.requires_responses {
+            self.unanswered.start(self.options.patience.limit, cx);
+        }
     }
 
     fn is_done(&self) -> bool {

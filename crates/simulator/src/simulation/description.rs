@@ -26,8 +26,8 @@ impl<'a, P: Process, I, O> Description<'a, P, I, O> {
             generate: Box::new(generate),
             outcome_of: Box::new(outcome_of),
             may_block: Box::new(|_| false),
-            requires_responses: false,
-            probes_nodes: false,
+            requires_responses: true,
+            probes_nodes: true,
             assumed_output: None,
         }
     }

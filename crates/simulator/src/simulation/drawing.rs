@@ -1,6 +1,6 @@
 //! The diagram of a replay: a recording with the log records, and without a long wait at its end.
 //!
-//! A liveness failure is reported a minute after its cause, and that minute would displace the
+//! A liveness failure is reported minutes after its cause, and those minutes would displace the
 //! faults from the diagram. So such a run is drawn a second time, as an [`Excerpt`]:
 //!
 //! | events | drawn |

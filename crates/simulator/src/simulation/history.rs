@@ -8,9 +8,9 @@ use consistency_linearizable::{
     Completion, Limits, Model, Operation, OperationId, Verdict, replay, split_by_key,
 };
 
+use super::notes::Notes;
 use super::rejections;
 use super::stuck_nodes::STUCK_NODE;
-use crate::notes::Notes;
 use crate::timeline::Deferred;
 use crate::{Outcome, Violation};
 

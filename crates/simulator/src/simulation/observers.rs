@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use transport::NodeId;
 
-use crate::notes::Misaddressed;
+use crate::state::{Longest, Misaddressed};
 use crate::{Cluster, Observer, Simulated, Violation};
 
 /// A predicate that must hold after every step.
@@ -26,6 +26,7 @@ impl<P: Simulated, F: Fn(&Cluster<'_, P>) -> bool> Observer<P> for Rc<Invariant<
 pub(super) struct Observers<'a, P> {
     pub(super) all: Vec<Box<dyn Observer<P> + 'a>>,
     pub(super) misaddressed: Option<Misaddressed>,
+    pub(super) longest: Longest,
 }
 
 impl<P: Simulated> Observer<P> for Observers<'_, P> {
@@ -57,6 +58,7 @@ impl<P: Simulated> Observer<P> for Observers<'_, P> {
 
     fn after_run(&mut self, cluster: &Cluster<'_, P>) {
         self.misaddressed = cluster.sim.engine.misaddressed;
+        self.longest = cluster.sim.engine.longest;
         self.all.iter_mut().for_each(|observer| observer.after_run(cluster));
     }
 }

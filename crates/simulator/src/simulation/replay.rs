@@ -11,8 +11,8 @@ use crate::{Choices, SimulatorError};
 /// One run of a [`Test`](crate::Test), which [`Test::replay`](crate::Test::replay) repeats.
 ///
 /// It prints as one line, and parses from it; in serde it is that string. The line names the faults
-/// that minimization could not remove, and has a bit in `options` for each remaining part of the
-/// [`EnvironmentPlan`](crate::EnvironmentPlan). The choices at its end may be broken across lines.
+/// that minimization could not remove, and has a bit in `options` for each remaining
+/// [variant](crate::Fault::VARIANTS). The choices at its end may be broken across lines.
 ///
 /// ```
 /// use simulator::Replay;

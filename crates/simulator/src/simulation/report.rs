@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::history::{CheckedRun, is_liveness};
-use crate::notes::Notes;
+use super::notes::Notes;
 use crate::{FaultCounts, Outcome, Violation};
 
 /// The result of a campaign. Its `Display` form is a short report.
@@ -16,7 +16,7 @@ pub struct SimulationReport {
     pub operations: u64,
     /// The number of times each fault was injected.
     pub faults: FaultCounts,
-    /// The seeds without a verdict, each with the reason.
+    /// The seeds without a verdict, each with the reason. See also [`doubts`](Self::doubts).
     pub unknown: Vec<(u64, String)>,
     /// The first failing seed.
     pub failure: Option<Box<Failure>>,
@@ -39,19 +39,34 @@ pub struct Failure {
 }
 
 impl SimulationReport {
-    /// Returns `true` if every seed passed, and at least one operation or one check of
-    /// [`Campaign::eventually`](crate::Campaign::eventually) succeeded.
+    /// Returns `true` if every seed passed, and there are no [doubts](Self::doubts).
     #[must_use]
     pub fn holds(&self) -> bool {
-        let is_tested = self.operations > 0 || self.notes.has_settled;
-        self.failure.is_none() && self.unknown.is_empty() && is_tested
+        self.failure.is_none() && self.unknown.is_empty() && self.doubts().is_empty()
     }
 
-    /// Findings that do not change the verdict, such as a fault that was never injected, or
-    /// nondeterminism. The printed report includes them.
+    /// What a campaign without a failure has not tested. Each doubt makes its verdict unknown:
+    ///
+    /// - No operation succeeded, and no check of [`Campaign::eventually`](crate::Campaign::eventually).
+    /// - A [kind of operation](crate::docs::campaigns#unknown-verdicts) never succeeded.
+    /// - A fault that was [named](crate::FaultSet::named) never occurred.
+    /// - A seed gave two different runs.
+    #[must_use]
+    pub fn doubts(&self) -> Vec<String> {
+        if self.failure.is_some() {
+            return Vec::new();
+        }
+        let is_tested = self.operations > 0 || self.notes.has_settled;
+        let untested = (!is_tested).then(|| "no operation has succeeded".to_owned());
+        untested.into_iter().chain(self.notes.doubts(&self.faults)).collect()
+    }
+
+    /// Findings that do not change the verdict, such as messages to a node that does not exist, or a
+    /// failure that may not reproduce. The printed report includes them.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        self.notes.texts(&self.faults)
+        let nondeterminism = self.failure.as_ref().and_then(|_| self.notes.nondeterminism());
+        nondeterminism.into_iter().chain(self.notes.notes(&self.faults)).collect()
     }
 
     /// A hash of all runs. For a deterministic process, the same campaign gives the same hash.
@@ -60,7 +75,7 @@ impl SimulationReport {
         self.notes.hash
     }
 
-    /// Adds the report of further seeds, with its notes and its trace hash. The first failure is
+    /// Adds the report of further seeds, with its doubts, notes and trace hash. The first failure is
     /// kept.
     ///
     /// ```
@@ -115,7 +130,8 @@ impl fmt::Display for SimulationReport {
                 f.write_str("none")?;
             }
             unknown.iter().try_for_each(|(seed, why)| write!(f, "\nseed {seed}: {why}"))?;
-            notes.remarks().try_for_each(|remark| write!(f, "\n{remark}"))?;
+            self.doubts().iter().try_for_each(|doubt| write!(f, "\n{doubt}"))?;
+            notes.time_scale().map_or(Ok(()), |text| write!(f, "\n{text}"))?;
         }
         self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
     }

@@ -1,20 +1,33 @@
 //! Scenarios: the parameters of a campaign's run, and their reductions.
 
 use super::Trial;
-use crate::{EnvironmentPlan, Fault, FaultPlan, FaultSet, Minimizer, Tape};
+use crate::{Fault, FaultPlan, FaultSet, Minimizer, Outage, Tape};
 
 /// The random streams of a seed. Stream 0 is the run's own tape, which so holds only the run.
 const FAULT_STREAM: u64 = 1;
-const ENVIRONMENT_STREAM: u64 = 3;
+const VARIANT_STREAM: u64 = 3;
 pub(super) const FAIR_STREAM: u64 = 4;
 pub(super) const PROBE_STREAM: u64 = 5;
 
-/// The plans that a seed draws, without the parts that minimization has removed.
+/// The variant that each bit of [`Scenario::options`] stands for. `None` is the codec. Stored
+/// replays depend on this order.
+const OPTIONS: [Option<Fault>; 7] = [
+    Some(Fault::Triggered),
+    Some(Fault::SlowStep),
+    Some(Fault::Bandwidth),
+    Some(Fault::LateDuplicate),
+    Some(Fault::UnorderedResume),
+    None,
+    Some(Fault::Outage),
+];
+
+/// The plan that a seed draws, without the parts that minimization has removed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Scenario {
     pub(super) seed: u64,
+    /// The faults that may be on. Their variants are in `options`.
     pub(super) faults: FaultSet,
-    /// One bit for each of [`EnvironmentPlan::SIMPLIFICATIONS`], set if that option may be on.
+    /// One bit for each of [`OPTIONS`], set if that option may be on.
     pub(super) options: u32,
     pub(super) clients: u32,
     /// The chaos phase ends early when the clients have begun or skipped this many operations.
@@ -22,11 +35,13 @@ pub(super) struct Scenario {
 }
 
 impl Scenario {
-    pub(super) const fn new(seed: u64, trial: &Trial) -> Self {
+    pub(super) fn new(seed: u64, trial: &Trial) -> Self {
+        let choices = &mut Tape::seeded_stream(seed, FAULT_STREAM);
+        let drawn = FaultPlan::swarm(choices, trial.faults, trial.chaos_ns()).enabled();
         Self {
             seed,
-            faults: trial.faults,
-            options: (1 << EnvironmentPlan::SIMPLIFICATIONS.len()) - 1,
+            faults: drawn.iter().filter(|fault| !fault.is_variant()).collect(),
+            options: (1 << OPTIONS.len()) - 1,
             clients: trial.clients,
             turns: u64::MAX,
         }
@@ -36,31 +51,36 @@ impl Scenario {
         let choices = &mut Tape::seeded_stream(self.seed, FAULT_STREAM);
         let plan = FaultPlan::swarm(choices, trial.faults, trial.chaos_ns());
         let removed = trial.faults.iter().filter(|fault| !self.faults.contains(*fault));
-        removed.fold(plan, FaultPlan::without)
-    }
+        let plan = removed.fold(plan, FaultPlan::without);
 
-    pub(super) fn environment_plan(&self, trial: &Trial) -> EnvironmentPlan {
-        let choices = &mut Tape::seeded_stream(self.seed, ENVIRONMENT_STREAM);
-        let mut plan = EnvironmentPlan::swarm(choices, trial.faults, trial.chaos_ns());
-        for (bit, turn_off) in EnvironmentPlan::SIMPLIFICATIONS.iter().enumerate() {
-            if self.options & (1 << bit) == 0 {
-                turn_off(&mut plan);
+        // Variants are drawn last, so that minimization can keep one without its parent.
+        let choices = &mut Tape::seeded_stream(self.seed, VARIANT_STREAM);
+        let mut plan = plan.with_random_variants(choices, trial.faults);
+        plan.outage = Outage::of_seed(self.seed, trial.faults);
+        for (bit, option) in OPTIONS.into_iter().enumerate() {
+            match option {
+                _ if self.options & (1 << bit) != 0 => {}
+                Some(variant) => plan = plan.without(variant),
+                None => plan.codec = false,
             }
         }
         plan
     }
 
-    /// Adds the reductions. Faults come first, because they say the most about the cause.
+    /// Adds the reductions. The outage comes first, because it makes each run long. Faults follow,
+    /// because they say the most about the cause.
     pub(super) fn reductions<'a, E>(
         mut minimizer: Minimizer<'a, Self, E>,
     ) -> Minimizer<'a, Self, E> {
-        for fault in Fault::EVERY {
+        let without_option = |bit: usize| edited(move |it| it.options &= !(1 << bit));
+        let outage_bit = OPTIONS.len() - 1;
+        minimizer = minimizer.reduction(without_option(outage_bit));
+        for fault in Fault::EVERY.into_iter().filter(|fault| !fault.is_variant()) {
             minimizer = minimizer.reduction(edited(move |it| it.faults.remove(fault)));
         }
-        for bit in 0..EnvironmentPlan::SIMPLIFICATIONS.len() {
-            minimizer = minimizer.reduction(edited(move |it| it.options &= !(1 << bit)));
-        }
-        minimizer
+        (0..outage_bit)
+            .map(without_option)
+            .fold(minimizer, Minimizer::reduction)
             .reduction(edited(|it| it.turns /= 2))
             .reduction(edited(|it| it.clients = it.clients.div_ceil(2)))
             .reduction(edited(|it| it.turns -= it.turns.div_ceil(8)))

@@ -28,9 +28,7 @@ use crate::{Simulated, Tape, Violation, WorkloadContext};
 /// The first timer ID of the prober. Lower IDs belong to the clients.
 pub(super) const PROBE_TIMER: u64 = 1 << 62;
 
-/// The pauses between the rounds add up to 64 s, which exceeds the time limit of `progress`.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(250);
-pub(super) const PAUSES: u32 = 8;
 
 /// A generator may select the kind of operation by its ID or by a counter. So it is called up to
 /// this many times for a probe that resembles the suspect.
@@ -91,6 +89,7 @@ pub(super) struct Prober<'a, P: Simulated, I, O> {
     /// The node that has yet to respond to the last probe.
     awaited: Option<NodeId>,
     round: Round,
+    pauses_max: u32,
     pub(super) stall: Option<Violation>,
 }
 
@@ -103,7 +102,7 @@ struct Round {
 }
 
 impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
-    pub(super) fn new(description: &'a Description<'a, P, I, O>) -> Self {
+    pub(super) fn new(description: &'a Description<'a, P, I, O>, pauses_max: u32) -> Self {
         Self {
             description,
             suspects: Vec::new(),
@@ -113,6 +112,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
             last_id: 0,
             awaited: None,
             round: Round::default(),
+            pauses_max,
             stall: None,
         }
     }
@@ -225,7 +225,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
         if !unknown.iter().any(is_stuck) {
             return self.clear_suspect(cx);
         }
-        if number < PAUSES {
+        if number < self.pauses_max {
             self.round.number = number + 1;
             return cx.set_timer(FIRST_PAUSE * (1 << number), self.timeout_timer() + 1);
         }
@@ -233,7 +233,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
         let input = self.suspects.pop().map(|suspect| suspect.input).unwrap_or_default();
         let nodes = Vec::from_iter(unknown.iter().map(NodeId::to_string)).join(", ");
         let detail = format!(
-            "{input} never completes after the faults have ended: retried for over a minute, its \
+            "{input} never completes after the faults have ended: retried for minutes, its \
              outcome stays unknown at {nodes}. If it may wait forever, declare that with \
              `Test::may_block`"
         );

@@ -11,10 +11,6 @@
 //! | pausing | the pause ends | another probe, with a fresh ID |
 //!
 //! A node that is down is skipped: after healing, only an operator stops one.
-//!
-//! A test that has `require_responses` without `probe_each_node` also probes its nodes, unless the
-//! campaign uses `after_run`. These probes run after the verdict, and observers do not see them.
-//! The report names the first stuck node, but that is neither a violation nor a note.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -58,7 +54,6 @@ pub(super) struct NodeProber<'a, P: Simulated, I, O> {
 }
 
 pub(super) struct Stuck {
-    pub(super) node: NodeId,
     /// The time of the first probe that it left undecided.
     pub(super) since_ns: u64,
     pub(super) violation: Violation,
@@ -185,11 +180,12 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
 
         let Target { node, kind } = self.targets[self.targets.len() - 1];
         let detail = format!(
-            "{node} neither executes nor rejects {}, retried for over a minute after the faults",
+            "{node} neither executes nor rejects {}, retried for minutes after the faults. If it may \
+             ignore requests, declare that with `Test::may_drop_requests`",
             self.kinds[kind].input
         );
         let violation = Violation::new(STUCK_NODE, detail);
-        self.stuck = Some(Stuck { node, since_ns: self.target_since_ns, violation });
+        self.stuck = Some(Stuck { since_ns: self.target_since_ns, violation });
         self.targets.clear();
         self.begin_target(cx);
     }

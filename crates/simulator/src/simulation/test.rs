@@ -9,19 +9,16 @@ use transport::{Describe, FinalEvent, Process};
 
 use super::description::Description;
 use super::drawing::Drawing;
-use super::history::{CHECKER_STEPS_MAX, is_same_run};
-use super::runner::{Runner, Stalls};
+use super::history::{CHECKER_STEPS_MAX, is_liveness, is_same_run};
+use super::kinds::Kinds;
+use super::patience::Patience;
+use super::runner::Runner;
 use super::scenario::Scenario;
-use super::stalls::PAUSES;
-use super::stuck_nodes::STUCK_NODE;
 use super::{Campaign, Failure, Replay, SimulationReport};
 use crate::{Minimized, Minimizer, Simulated, SimulatorError, Tape, panics};
 
 /// The runs of a campaign are short, so more of them fit the minimizer's budget of steps.
 const SHRINK_RUNS_MAX: usize = 2_000;
-
-/// The pauses between the probes of a node during minimization. They add up to about 2 s.
-const SHORT_PAUSES: u32 = 3;
 
 /// A [`Campaign`] with a specification and operations. It finds a failure, minimizes it, draws it,
 /// and repeats it as a regression test.
@@ -41,32 +38,31 @@ where
     S: Debug + PartialEq,
 {
     /// Declares the operations that may wait forever in a healthy cluster, such as a pop from an
-    /// empty queue. They are exempt from `stall`, and are not probed. Each client must still complete some
-    /// operation after the faults.
+    /// empty queue. They need no response, are not probed, and need never succeed. Each client must
+    /// still complete some operation after the faults.
     pub fn may_block(mut self, may_block: impl Fn(&M::Input) -> bool + 'a) -> Self {
         self.description.may_block = Box::new(may_block);
         self
     }
 
-    /// Requires a final event for each request that a node receives after the faults, unless it
-    /// [may block](Self::may_block). A run waits at least 30 s for it, and then violates
-    /// `unanswered`. By default that is a note, because a client can retry.
-    ///
-    /// An unknown outcome is a response too. The printed report names the first node that has no
-    /// other, unless the campaign uses `after_run`. Only [`probe_each_node`](Self::probe_each_node)
-    /// makes that a violation.
+    /// Lets nodes ignore requests by design, as the followers of some protocols do. This turns off
+    /// the checks `unanswered` and `stuck-node`. Each kind of operation must still complete at some
+    /// node.
+    pub const fn may_drop_requests(mut self) -> Self {
+        self.description.requires_responses = false;
+        self.description.probes_nodes = false;
+        self
+    }
+
+    /// Keeps the check `unanswered` after [`may_drop_requests`](Self::may_drop_requests): each
+    /// request that a node receives after the faults needs a final event. An unknown outcome counts.
     pub const fn require_responses(mut self) -> Self {
         self.description.requires_responses = self.description.assumed_output.is_none();
         self
     }
 
-    /// Requires each running node to serve again after the faults. Without this check, clients move
-    /// away from a node that is stuck for good, and the run holds.
-    ///
-    /// At the end of a run, each node gets up to eight kinds of operation, none of which
-    /// [may block](Self::may_block). Two inputs are of one kind if their `Debug` forms have the same
-    /// letters. A node that neither executes nor rejects one of them, in over a minute of retries,
-    /// violates `stuck-node`. These operations are not checked for linearizability.
+    /// Keeps the check `stuck-node` after [`may_drop_requests`](Self::may_drop_requests): a node may
+    /// drop a request, but not all its retries.
     pub const fn probe_each_node(mut self) -> Self {
         self.description.probes_nodes = self.description.assumed_output.is_none();
         self
@@ -79,7 +75,7 @@ where
     ///
     /// The same as [`Environment::run`](crate::Environment::run).
     pub fn simulate(&self, seeds: Range<u64>) -> Result<SimulationReport, SimulatorError> {
-        self.runner().simulate(seeds, Stalls::Violation)
+        self.runner().simulate(seeds)
     }
 
     /// Searches for a run with fewer faults, clients, operations and random choices that violates
@@ -127,13 +123,13 @@ where
             let drawing = Drawing::new(scenario.seed, self.campaign.nodes.count(), excerpt);
             let listener = Box::new(drawing.clone());
             let tape = Tape::replay(choices.clone());
-            let run = self.runner().run(scenario, Stalls::Violation, tape, Some(listener));
+            let run = self.runner().run(scenario, tape, Some(listener));
             run.map(|run| (run, drawing))
         };
         let (mut run, mut drawing) = draw(None)?;
         run.notes.nondeterministic_seed = is_nondeterministic.then_some(scenario.seed);
 
-        if run.outcome.violation.is_some() || self.campaign.may_repeat_seeds() {
+        if run.outcome.violation.is_some() || !self.campaign.has_callbacks() {
             let (again, redrawn) = draw(drawing.excerpt(&run))?;
             if is_same_run(&again.outcome, &run.outcome) {
                 drawing = redrawn;
@@ -142,32 +138,36 @@ where
             }
         }
 
+        // One run need not succeed in every kind of operation.
+        run.notes.kinds = Kinds::default();
         let mut diagram = drawing.finish(&run);
         let mut report = SimulationReport::default();
         report.add(scenario.seed, run);
-        report.notes().iter().for_each(|note| diagram.about(format!("Note: {note}.")));
+        for note in report.notes().into_iter().chain(report.doubts()) {
+            diagram.about(format!("Note: {note}."));
+        }
         Ok((report, diagram))
     }
 
     fn search(&self, original: Scenario, failure: &Failure) -> Result<Replay, SimulatorError> {
-        let run = |scenario: &_, tape| self.runner().run(scenario, Stalls::Violation, tape, None);
+        let run = |scenario: &_, tape| self.runner().run(scenario, tape, None);
         let first = run(&original, Tape::seeded(original.seed))?;
-        let faults = original.fault_plan(&self.campaign.trial).enabled();
-        let scenario = Scenario { faults, turns: first.operations, ..original };
+        let scenario = Scenario { turns: first.operations, ..original };
 
-        // A minute of probes in each run would use up the budget. A shorter wait may mistake a slow
-        // node for a stuck one, so its result is confirmed.
+        // Minutes of waiting in each run would use up the budget. A shorter wait may mistake a slow
+        // cluster for a stuck one, so its result is confirmed.
         let mut minimized = None;
-        if failure.violation.rule == STUCK_NODE
-            && let Some(candidate) = self.reduce(scenario, SHORT_PAUSES)?
+        if is_liveness(&failure.violation)
+            && let Some(candidate) = self.reduce(scenario, Patience::SHORT)?
         {
             let outcome =
                 run(&candidate.scenario, Tape::replay(candidate.choices.clone()))?.outcome;
-            minimized =
-                outcome.violation.is_some_and(|it| it.rule == STUCK_NODE).then_some(candidate);
+            let is_confirmed =
+                outcome.violation.is_some_and(|it| it.rule == failure.violation.rule);
+            minimized = is_confirmed.then_some(candidate);
         }
         if minimized.is_none() {
-            minimized = self.reduce(scenario, PAUSES)?;
+            minimized = self.reduce(scenario, Patience::FULL)?;
         }
 
         let is_nondeterministic = !is_same_run(&first.outcome, &failure.outcome);
@@ -181,12 +181,11 @@ where
     fn reduce(
         &self,
         scenario: Scenario,
-        probe_pauses: u32,
+        patience: Patience,
     ) -> Result<Option<Minimized<Scenario>>, SimulatorError> {
-        let runner =
-            Runner { names_stuck_node: false, probe_pauses, explains: false, ..self.runner() };
+        let runner = Runner { patience, explains: false, ..self.runner() };
         let mut minimizer = Minimizer::new(|scenario, tape| {
-            let mut outcome = runner.run(scenario, Stalls::Violation, tape, None)?.outcome;
+            let mut outcome = runner.run(scenario, tape, None)?.outcome;
             // A history that exhausts the checker costs far more than its run.
             if outcome.unknown.is_some() {
                 outcome.events += CHECKER_STEPS_MAX / 8;
@@ -198,7 +197,8 @@ where
     }
 
     fn runner(&self) -> Runner<'_, P, M, S> {
-        Runner::new(&self.campaign, self.model, &self.description)
+        let Self { campaign, model, description } = self;
+        Runner { campaign, model, description, patience: Patience::FULL, explains: true }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Requests to a healed cluster that never get a final event.
 //!
-//! This is no stall if a retry succeeds, and some protocols drop requests by design. So it is a
-//! note, unless responses are required. Only then does a run wait for them.
+//! This is no stall, because a retry may succeed. But a client without a timeout would hang.
 
 use std::time::Duration;
 
@@ -12,10 +11,11 @@ use crate::{Simulated, Violation, WorkloadContext};
 
 pub(super) const GIVE_UP_TIMER: u64 = PROBE_TIMER - 1;
 
-/// Timeouts are tracked for this long after healing. With the wait that follows, that is within the
-/// time limit of `progress`.
+/// Timeouts are tracked for this long after healing.
 const TRACKED_FOR: Duration = Duration::from_secs(20);
-const WAIT: Duration = Duration::from_secs(30);
+
+/// The wait for their responses ends this long before the time limit of `progress`.
+const MARGIN: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct Unanswered {
@@ -31,12 +31,11 @@ struct Request {
 }
 
 impl Unanswered {
-    pub(super) fn on_heal<P: Simulated>(&mut self, waits: bool, cx: &mut WorkloadContext<'_, P>) {
+    /// Begins to track requests. `limit` is the time limit of `progress`.
+    pub(super) fn start<P: Simulated>(&mut self, limit: Duration, cx: &mut WorkloadContext<'_, P>) {
         self.tracked_until = cx.now() + TRACKED_FOR;
-        self.is_waiting = waits;
-        if waits {
-            cx.set_timer(TRACKED_FOR + WAIT, GIVE_UP_TIMER);
-        }
+        self.is_waiting = true;
+        cx.set_timer(limit.saturating_sub(MARGIN), GIVE_UP_TIMER);
     }
 
     pub(super) fn on_timeout(&mut self, id: RequestId, node: NodeId, input: &str, now: Time) {
@@ -64,7 +63,8 @@ impl Unanswered {
     pub(super) fn violation(&self) -> Option<Violation> {
         let Request { id, node, input } = self.requests.first().filter(|_| self.is_done())?;
         let detail = format!(
-            "{node} never responds to request {}, {input}, which it received after the faults",
+            "{node} never responds to request {}, {input}, which it received after the faults. If it \
+             may ignore requests, declare that with `Test::may_drop_requests`",
             id.0
         );
         Some(Violation::new("unanswered", detail))

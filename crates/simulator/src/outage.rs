@@ -1,0 +1,280 @@
+//! Outages: one partition, pause or crash in a run that outlasts the protocol's timers.
+//!
+//! A protocol that counts ticks hides its timeouts, so the length of an outage cannot depend on the
+//! deadlines that the simulator sees. Instead, few runs have one. Of 17 consecutive seeds:
+//!
+//! | seeds | outage |
+//! |---|---|
+//! | 1 | 70 s, which outlasts a timer of 60 s on a clock that is 10 % slow |
+//! | 3 | as much of that as 300 timer events allow, so all of it if the protocol's timers are slow |
+//! | 13 | none |
+//!
+//! An outage has these parts:
+//!
+//! | part | duration | other faults | clients |
+//! |---|---|---|---|
+//! | the *wait* | `length_ns` | no episode begins, because a crash would reset the timers | slow down: see [`WorkloadContext::pace`] |
+//! | the *tail* | a quarter of the chaos phase | as usual | as usual, while the expired timers have their effect |
+//!
+//! The wait postpones the rest of the chaos phase. It is cut short if the end of that is fixed.
+
+use core::ops::Range;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use transport::Time;
+
+use crate::run::Run;
+use crate::state::{Event, Mark};
+use crate::timeline::duration;
+use crate::{Delay, Fault, FaultSet, Settings, Simulated, SimulatorError, WorkloadContext};
+
+const LENGTH_NS: u64 = 70_000_000_000;
+const WAKES_MAX: u64 = 300;
+
+/// A prime, so that the outages do not coincide with other options that a seed selects.
+const SEEDS_PER_CYCLE: u64 = 17;
+
+/// The faults of consecutive outages. Each pair has the next node as its victim.
+const KINDS: [Fault; 6] = [
+    Fault::Partition,
+    Fault::Pause,
+    Fault::Partition,
+    Fault::Crash,
+    Fault::Partition,
+    Fault::OneWay,
+];
+
+/// A partition, pause or crash that lasts long enough for the protocol's timers to expire.
+///
+/// It begins at a random time in the chaos phase, and extends that phase by its length.
+///
+/// ```
+/// use simulator::{Fault, FaultPlan, Outage};
+/// let hour_ns = 3_600_000_000_000;
+/// let outage = Outage { fault: Fault::Partition, node: 0, length_ns: hour_ns, wakes_max: None };
+/// assert!(FaultPlan { outage: Some(outage), ..FaultPlan::none() }.check().is_ok());
+/// ```
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Outage {
+    /// `Partition`, `OneWay`, `Partial`, `Pause` or `Crash`.
+    pub fault: Fault,
+    /// The victim, modulo the number of nodes. A partial partition has a random shape instead.
+    pub node: u32,
+    /// The time for which other faults wait, in nanoseconds. The outage continues afterwards, for a
+    /// quarter of the chaos phase.
+    pub length_ns: u64,
+    /// Limits the cost of the outage. Its length is reduced to the time in which this many timers
+    /// fire, at their rate so far.
+    pub wakes_max: Option<u64>,
+}
+
+impl Outage {
+    /// Returns the outage that a campaign gives this seed. Four of 17 consecutive seeds have one, or
+    /// every seed if `faults` names [`Fault::Outage`].
+    #[must_use]
+    pub fn of_seed(seed: u64, faults: FaultSet) -> Option<Self> {
+        if faults.named().any(|fault| fault == Fault::Outage) {
+            return Self::nth(seed, faults);
+        }
+
+        let cycle = seed / SEEDS_PER_CYCLE;
+        match seed % SEEDS_PER_CYCLE {
+            12 => Self::nth(cycle, faults),
+            position @ (4 | 8 | 16) => {
+                let outage = Self::nth(3 * cycle + u64::from(position.ilog2()) - 2, faults)?;
+                Some(Self { wakes_max: Some(WAKES_MAX), ..outage })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns an outage that outlasts timers of 60 s, unless `faults` allows none. Consecutive
+    /// numbers rotate through the faults and the nodes.
+    #[must_use]
+    pub fn nth(number: u64, faults: FaultSet) -> Option<Self> {
+        let (round, slot) = (number / KINDS.len() as u64, (number % KINDS.len() as u64) as usize);
+        let mut kinds = KINDS[slot..].iter().chain(&KINDS).chain(&[Fault::Partial]).copied();
+        let fault = kinds.find(|kind| faults.contains(*kind) && faults.contains(Fault::Outage))?;
+        let node = (round + slot as u64 / 2) as u32;
+        Some(Self { fault, node, length_ns: LENGTH_NS, wakes_max: None })
+    }
+
+    pub(crate) fn check(self) -> Result<(), SimulatorError> {
+        let bad = |reason| Err(SimulatorError::BadPlan { field: "outage", reason });
+        if !Fault::Outage.parents().contains(&[self.fault].as_slice()) {
+            return bad("must be a partition, a pause or a crash");
+        }
+        if self.length_ns > Delay::LONGEST_NS {
+            return bad("must not take longer than a day");
+        }
+        Ok(())
+    }
+}
+
+/// The times of the chaos phase, in nanoseconds.
+#[derive(Clone, Debug)]
+pub(crate) struct Phase {
+    /// Its duration without the wait of an outage.
+    pub(crate) ordinary_ns: u64,
+    pub(crate) end_ns: u64,
+    /// Whether the settings fix the end.
+    is_fixed: bool,
+    /// The wait of the outage. Empty until that begins.
+    wait_ns: Range<u64>,
+}
+
+impl Phase {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let planned_ns = settings.plan.phase_ns();
+        let is_fixed = settings.chaos_ns > 0;
+        let end_ns = if is_fixed { settings.chaos_ns } else { planned_ns };
+        let ordinary_ns =
+            if settings.plan.outage.is_some() { planned_ns.min(end_ns) } else { end_ns };
+        Self { ordinary_ns, end_ns, is_fixed, wait_ns: 0..0 }
+    }
+
+    /// The time to which a fault that is due now is postponed, if an outage is waiting.
+    pub(crate) fn postponed(&self, now_ns: u64) -> Option<u64> {
+        let Range { start, end } = self.wait_ns;
+        self.is_waiting(now_ns).then(|| now_ns + (end - start))
+    }
+
+    pub(crate) fn is_waiting(&self, now_ns: u64) -> bool {
+        self.wait_ns.contains(&now_ns)
+    }
+
+    const fn tail_ns(&self) -> u64 {
+        self.ordinary_ns / 4 + 1
+    }
+
+    /// Begins a wait of at most `length_ns`, and returns its duration.
+    fn begin_wait(&mut self, now_ns: u64, mut length_ns: u64) -> u64 {
+        if self.is_fixed {
+            length_ns = length_ns.min(self.end_ns - self.ordinary_ns);
+        } else {
+            self.end_ns += length_ns;
+        }
+        self.wait_ns = now_ns..now_ns + length_ns;
+        length_ns
+    }
+}
+
+impl<P: Simulated> WorkloadContext<'_, P> {
+    /// Returns the time that a client should wait in place of its usual `pause`.
+    ///
+    /// That is `pause` itself, except in an [`Outage`]. There it grows with the time since the
+    /// outage began, so that a few dozen operations cover timers of every length. It is back to
+    /// normal shortly before the outage ends.
+    #[must_use]
+    pub fn pace(&self, pause: Duration) -> Duration {
+        let tail_ns = self.sim.engine.phase.tail_ns();
+        self.slowed(pause, |elapsed_ns| {
+            let pause_ns = u128::from((Time::ZERO + pause).as_nanos());
+            u64::try_from(pause_ns * u128::from(elapsed_ns) / u128::from(tail_ns))
+                .unwrap_or(u64::MAX)
+        })
+    }
+
+    /// Like [`pace`](Self::pace), for a client whose last operation had an unknown outcome. It waits
+    /// far longer, because each such operation makes a history harder to check.
+    #[must_use]
+    pub fn back_off(&self, pause: Duration) -> Duration {
+        self.slowed(pause, |elapsed_ns| 2 * elapsed_ns).max(self.pace(pause))
+    }
+
+    /// Extends a pause by a function of the time since the wait began, but not beyond that wait.
+    fn slowed(&self, pause: Duration, extra_ns: impl FnOnce(u64) -> u64) -> Duration {
+        let engine = &self.sim.engine;
+        let wait_ns = &engine.phase.wait_ns;
+        if engine.is_healed || !wait_ns.contains(&engine.now_ns) {
+            return pause;
+        }
+        let extra_ns = extra_ns(engine.now_ns - wait_ns.start).min(wait_ns.end - engine.now_ns);
+        pause.saturating_add(Duration::from_nanos(extra_ns))
+    }
+}
+
+impl<P: Simulated> Run<'_, P> {
+    /// Draws when the outage begins: late enough for the cluster to have some state, and early
+    /// enough for clients to see its consequences. The choice zero means never.
+    pub(crate) fn plan_outage(&mut self) {
+        if self.settings.plan.outage.is_none() {
+            return;
+        }
+        let engine = &mut self.sim.engine;
+        let ordinary_ns = engine.phase.ordinary_ns;
+        let choice = engine.tape.draw(ordinary_ns / 3 + 2);
+        if choice > 0 {
+            engine.queue.push(ordinary_ns / 6 + choice, Event::Outage);
+        }
+    }
+
+    pub(crate) fn begin_outage(&mut self) {
+        let engine = &mut self.sim.engine;
+        let Some(outage) = self.settings.plan.outage.filter(|_| !engine.is_healed) else {
+            return;
+        };
+        let Outage { fault, mut length_ns, wakes_max, .. } = outage;
+        let node = outage.node % engine.node_count;
+
+        // Wait for a victim that is down or paused.
+        let state = &self.sim.nodes[node as usize];
+        if matches!(fault, Fault::Pause | Fault::Crash) && (!state.is_up() || state.is_held()) {
+            let at_ns = engine.now_ns + engine.phase.ordinary_ns / 100 + 1;
+            return engine.queue.push(at_ns, Event::Outage);
+        }
+
+        if let Some(wakes_max) = wakes_max {
+            let interval_ns = engine.now_ns.checked_div(engine.wakes).unwrap_or(u64::MAX);
+            length_ns = length_ns.min(interval_ns.saturating_mul(wakes_max));
+        }
+        let length_ns = engine.phase.begin_wait(engine.now_ns, length_ns) + engine.phase.tail_ns();
+
+        engine.counts.add(Fault::Outage, 1);
+        engine.mark(Mark::Episode, node, Fault::Outage as u32);
+        engine.note(move || format!("an outage of {} begins", duration(length_ns)));
+        self.episodes += 1;
+        match fault {
+            Fault::Pause => self.pause(node, length_ns),
+            Fault::Crash => {
+                engine.longest.fault_ns = engine.longest.fault_ns.max(length_ns);
+                self.crash(node, fault, length_ns);
+            }
+            Fault::Partial => {
+                // The second part of a star would be several times as long.
+                let (pairs, _, text) = self.draw_block(fault);
+                self.block_links(fault, (pairs, None, text), length_ns);
+            }
+            _ => self.isolate(node as usize, fault, length_ns),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hundred_seeds_isolate_each_of_three_nodes() {
+        let outages =
+            Vec::from_iter((0..100).filter_map(|it| Outage::of_seed(it, FaultSet::all())));
+        let full = Vec::from_iter(outages.iter().filter(|outage| outage.wakes_max.is_none()));
+        assert_eq!((outages.len(), full.len()), (23, 6));
+
+        assert!(full.iter().map(|outage| outage.fault).eq(KINDS));
+        let partitions = full.iter().filter(|outage| outage.fault == Fault::Partition);
+        assert!(partitions.map(|outage| outage.node).eq(0..3));
+    }
+
+    #[test]
+    fn outage_uses_only_enabled_faults() {
+        for number in 0..12 {
+            let fault = |list: &str| Some(Outage::nth(number, list.parse().unwrap())?.fault);
+            assert_eq!(fault("crash,loss"), Some(Fault::Crash));
+            assert_eq!(fault("partial"), Some(Fault::Partial));
+            assert_eq!([fault("loss,torn"), fault("all,-outage")], [None; 2]);
+        }
+    }
+}
