@@ -28,8 +28,7 @@ fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
         _ => None,
     };
 
-    let test =
-        Campaign::<Paxos<u64>>::new(configs).test(&consensus, propose, outcome).probe_each_node();
+    let test = Campaign::<Paxos<u64>>::new(configs).test(&consensus, propose, outcome);
     let report = test.simulate(0..50)?;
     if let Some(failure) = &report.failure {
         let (_, diagram) = test.replay(&test.minimize(failure))?;

@@ -1,5 +1,7 @@
 //! Guides to the simulator.
 
+/// [outages]: crate::docs::faults#outages
+///
 #[doc = include_str!("../docs/campaigns.md")]
 pub mod campaigns {}
 

@@ -195,7 +195,7 @@ impl<P: Process> Environment<P> {
     }
 
     /// Takes the options that are not set from the plan.
-    pub(crate) fn complete(&mut self, plan: &FaultPlan) {
+    pub(crate) fn complete(&mut self, plan: &FaultPlan, tape: &mut Tape) {
         if self.late_duplicate_ns == 0 {
             self.late_duplicate_ns = plan.late_duplicate_ns;
         }
@@ -203,7 +203,9 @@ impl<P: Process> Environment<P> {
             self.slow = self.slow.or_random(plan.slow_step_ns);
         }
         self.resumes_unordered |= plan.unordered_resume;
-        self.bytes_per_s = self.bytes_per_s.or(plan.bytes_per_s).map(|bytes| bytes.max(1));
+        // The limit needs a choice, so that a tape of zeros injects no fault.
+        let bytes_per_s = self.bytes_per_s.or_else(|| plan.bytes_per_s.filter(|_| tape.keeps()));
+        self.bytes_per_s = bytes_per_s.map(|bytes| bytes.max(1));
         self.triggered = self.triggered.or(plan.triggered);
         self.codec.take_if(|_| self.is_codec_drawn && !plan.codec);
     }

@@ -90,11 +90,11 @@ pub(crate) fn run_deferred<P: Simulated>(
     configs: &[P::Config],
     workload: &mut dyn Workload<P>,
     observer: &mut dyn Observer<P>,
-    tape: Tape,
+    mut tape: Tape,
     settle: &dyn Fn(&mut Run<'_, P>),
 ) -> Result<(Outcome, Deferred), SimulatorError> {
     settings.check()?;
-    environment.complete(&settings.plan);
+    environment.complete(&settings.plan, &mut tape);
     let slow = environment.slow;
     slow.check()?;
     environment.triggered.map_or(Ok(()), TriggeredFaults::check)?;

@@ -256,6 +256,18 @@ impl Tape {
         }
         happens
     }
+
+    /// Draws a choice that is true for every seed, and that shrinking can make false.
+    pub(crate) fn keeps(&mut self) -> bool {
+        let keeps = match &mut self.source {
+            Source::Seed(_) => true,
+            Source::Recorded(reader) => reader.next_choice(2) == 1,
+        };
+        if self.is_recording {
+            self.written.push(u64::from(keeps));
+        }
+        keeps
+    }
 }
 
 impl Choose for Tape {

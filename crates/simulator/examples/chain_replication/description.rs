@@ -38,11 +38,9 @@ pub(crate) fn test(configs: &[Config]) -> Test<'_, Chain, Register> {
             running.is_sorted_by(|one, next| one.version.number >= next.version.number)
         })
         .test(&REGISTER, generate, outcome_of)
-        .require_responses()
-        .probe_each_node()
 }
 
 /// The minimized stale read, as printed by the example.
 pub(crate) const STALE_READ: &str =
-    "seed=0 faults=disk-failure options=0 clients=3 turns=6 choices=
-    0cbadb0101030501010101012886310201010108105e5f010101010101010101010101030301010101010101030103";
+    "seed=0 faults=disk-failure options=0 clients=3 turns=2 choices=
+    186021600108105e5f0305010101010101030301010101010101030103";

@@ -61,6 +61,10 @@ pub(super) struct Clients<'a, P: Simulated, I, O> {
     prober: Prober<'a, P, I, O>,
     pub(super) node_prober: NodeProber<'a, P, I, O>,
     pub(super) unanswered: Unanswered,
+    /// The operations whose requests have timed out, until they succeed after all.
+    timed_out: SortedMap<RequestId, OperationId>,
+    /// The operations that did. Their outcome in the history stays unknown.
+    pub(super) late_successes: Vec<OperationId>,
     /// How many operations were begun or skipped.
     turns: u64,
     /// How many requests were sent, including retries.
@@ -156,6 +160,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             prober: Prober::new(description, options.patience.stall_pauses),
             node_prober: NodeProber::new(description, scenario.seed, options.patience.node_pauses),
             unanswered: Unanswered::default(),
+            timed_out: SortedMap::new(),
+            late_successes: Vec::new(),
             turns: 0,
             attempts: 0,
             choices: Vec::new(),
@@ -397,6 +403,7 @@ where
         }
         let client = &self.clients[index];
         if let Some(pending) = client.pending.as_ref().filter(|it| it.attempt == attempt) {
+            self.timed_out.insert(pending.request, pending.operation);
             if let Some(Suspect { input, .. }) = &client.watched {
                 self.unanswered.on_timeout(pending.request, pending.node, input, cx.now());
             }
@@ -427,9 +434,12 @@ where
             return;
         };
 
-        let early = &mut cx.sim.nodes[node.0 as usize].early;
-        if *early == Early::Event && matches!(ended, RequestOutcome::Done(_)) {
-            *early = Early::Success;
+        if matches!(ended, RequestOutcome::Done(_)) {
+            self.late_successes.extend(self.timed_out.remove(&request));
+            let early = &mut cx.sim.nodes[node.0 as usize].early;
+            if *early == Early::Event {
+                *early = Early::Success;
+            }
         }
 
         if self.node_prober.is_probe(request) {

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::time::Duration;
 
-use consistency_linearizable::{Completion, Model};
+use consistency_linearizable::{Completion, Model, OperationId};
 use transport::{FinalEvent, NodeId, Process};
 
 use super::campaign::Nodes;
@@ -162,6 +162,7 @@ where
         let (replicas, observers) = observer;
         let unanswered = workload.clients.unanswered.violation();
         let stuck = workload.clients.node_prober.stuck.take();
+        let late_successes = std::mem::take(&mut workload.clients.late_successes);
         let (recorder, stall) = workload.clients.finish();
         let history = recorder.finish();
 
@@ -172,8 +173,9 @@ where
         run.notes.misaddressed = observers.misaddressed;
         run.notes.longest = observers.longest;
         if self.explains {
-            run.notes.kinds = Kinds::of(history.iter().map(|operation| {
-                let has_succeeded = matches!(operation.completion, Completion::Ok { .. });
+            run.notes.kinds = Kinds::of(history.iter().enumerate().map(|(index, operation)| {
+                let has_succeeded = matches!(operation.completion, Completion::Ok { .. })
+                    || late_successes.contains(&OperationId(index));
                 (&operation.input, has_succeeded || (self.description.may_block)(&operation.input))
             }));
         }

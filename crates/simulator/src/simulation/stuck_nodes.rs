@@ -180,8 +180,8 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
 
         let Target { node, kind } = self.targets[self.targets.len() - 1];
         let detail = format!(
-            "{node} neither executes nor rejects {}, retried for minutes after the faults. If it may \
-             ignore requests, declare that with `Test::may_drop_requests`",
+            "{node} neither executes nor rejects {}, retried for minutes after the faults. If that \
+             is intended, see `Test::may_block` and `Test::may_drop_requests`",
             self.kinds[kind].input
         );
         let violation = Violation::new(STUCK_NODE, detail);

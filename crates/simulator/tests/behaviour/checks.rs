@@ -2,21 +2,25 @@
 #![cfg(feature = "checker")]
 
 use std::cell::Cell;
+use std::time::Duration;
 
-use simulator::{Campaign, Replay, Settings, SimulatorError, Tape};
+use simulator::{
+    Campaign, FaultPlan, Replay, Settings, SimulatorError, Tape, Workload, WorkloadContext,
+};
 use transport::RequestOutcome::{Done, NotExecuted, Unknown};
 use transport::environment::Choose;
 use transport::{NodeId, RequestId};
 
 use crate::register::{
-    MODEL, Mode, Register, assert_holds_with_note, assert_violates, campaign, generate, simulate,
-    simulate_reads, test,
+    MODEL, Mode, Register, Response, assert_violates, campaign, generate, simulate, simulate_reads,
+    test,
 };
 
 #[test]
 fn stuck_writes_are_a_stall() {
     let stuck = Mode::IgnoresWritesFor(u64::MAX);
-    assert_violates(&simulate(&[Mode::StuckAfterRestart], "crash"), "stall", "may_block");
+    let lenient = test(campaign(&[Mode::StuckAfterRestart], "crash")).may_drop_requests();
+    assert_violates(&lenient.simulate(0..20).unwrap(), "stall", "may_block");
     assert_violates(&simulate(&[stuck; 3], "none"), "stall", "unknown at n0, n1, n2.");
     assert_violates(&simulate(&[Mode::RejectsAll, stuck], "none"), "stall", "unknown at n1.");
 }
@@ -28,32 +32,33 @@ fn stall_is_found_if_ids_select_operations() {
         (write, (id, write))
     };
     let campaign = campaign(&[Mode::StuckAfterRestart], "crash");
-    let report = campaign.test(&MODEL, generate, |response| Some(response.1)).simulate(0..20);
-    assert_violates(&report.unwrap(), "stall", "Some(");
+    let test = campaign.test(&MODEL, generate, |response| Some(response.1)).may_drop_requests();
+    assert_violates(&test.simulate(0..20).unwrap(), "stall", "Some(");
 }
 
 #[test]
 fn slow_or_rejected_operations_are_no_stall() {
     let clusters: [&[Mode]; 4] = [
-        &[Mode::IgnoresWritesFor(65)],
+        &[Mode::IgnoresWritesFor(200)],
         &[Mode::SlowWrites],
         &[Mode::IgnoresAll, Mode::Correct],
         &[Mode::IgnoresAll, Mode::RejectsWrites],
     ];
     for nodes in clusters {
-        let report = simulate(nodes, "none");
-        assert!(report.holds(), "{nodes:?}: {report}");
+        let report = test(campaign(nodes, "none")).may_drop_requests().simulate(0..20).unwrap();
+        assert!(report.failure.is_none(), "{nodes:?}: {report}");
     }
 }
 
 #[test]
-fn dropped_request_is_noted_or_forbidden() {
+fn dropped_request_is_a_violation_unless_declared() {
     let drops = [Mode::IgnoresWritesFor(5)];
-    assert_holds_with_note(&simulate(&drops, "none"), "require_responses");
+    assert_violates(&simulate(&drops, "none"), "unanswered", "n0 never responds");
+    assert!(simulate(&[Mode::SlowWrites], "none").holds());
 
-    let strict = |nodes| test(campaign(nodes, "none")).require_responses().simulate(0..20).unwrap();
-    assert_violates(&strict(&drops), "unanswered", "n0 never responds");
-    assert!(strict(&[Mode::SlowWrites]).holds());
+    let declared = || test(campaign(&drops, "none")).may_drop_requests();
+    assert!(declared().probe_each_node().simulate(0..20).unwrap().holds());
+    assert_violates(&declared().require_responses().simulate(0..20).unwrap(), "unanswered", "");
 }
 
 #[test]
@@ -64,10 +69,12 @@ fn only_declared_operations_may_block() {
 }
 
 #[test]
-fn plain_simulate_only_notes_a_stall() {
-    let campaign = campaign(&[Mode::StuckAfterRestart], "crash");
-    let report = campaign.simulate(&MODEL, generate, |response| Some(response.1), 0..20);
-    assert_holds_with_note(&report.unwrap(), "stalls");
+fn plain_simulate_is_as_strict_as_a_test() {
+    let simulate = |nodes: &[Mode]| {
+        simulator::simulate::<Register, _>(nodes, &MODEL, generate, |it| Some(it.1), 0..20).unwrap()
+    };
+    assert_violates(&simulate(&[Mode::IgnoresWritesFor(5)]), "unanswered", "");
+    assert_violates(&simulate(&[Mode::Correct, Mode::IgnoresAll]), "stuck-node", "");
 }
 
 #[test]
@@ -82,28 +89,22 @@ fn contradictory_responses_are_a_violation() {
 }
 
 #[test]
-fn missing_fault_and_unknown_node_are_noted() {
-    assert_holds_with_note(&simulate(&[Mode::Correct], "crash,lost-disk"), "injected: lost-disk");
-    assert_holds_with_note(&simulate(&[Mode::SendsTo(1)], "none"), "n0 to the unknown node n1");
+fn unknown_node_is_noted() {
+    let report = simulate(&[Mode::SendsTo(1)], "none");
+    assert!(report.holds() && report.notes()[0].contains("n0 to the unknown node n1"), "{report}");
 }
 
 #[test]
-fn nondeterminism_is_noted_in_either_verdict() {
-    assert_holds_with_note(&simulate(&[Mode::SendsInHashOrder], "none"), "`HashSet`");
-
-    let failed = simulate(&[Mode::SendsInHashOrder, Mode::ReadsNonsense], "none");
-    assert_violates(&failed, "linearizability", "nondeterminism");
-    assert_eq!(simulate(&[Mode::ReadsNonsense], "none").notes(), [""; 0]);
-}
-
-#[test]
-fn callbacks_see_each_passing_seed_once() {
+fn callbacks_see_one_repeated_seed_among_several() {
     let runs = Cell::new(0);
     let count = || runs.set(runs.get() + 1);
     let campaign = || campaign(&[Mode::Correct], "none");
     for campaign in [campaign().after_run(|_, _| count()), campaign().operator(count)] {
-        assert!(test(campaign).simulate(0..5).unwrap().holds());
-        assert_eq!(runs.take(), 5);
+        let test = test(campaign);
+        for (seeds, expected) in [(5, 6), (1, 1)] {
+            assert!(test.simulate(0..seeds).unwrap().holds());
+            assert_eq!(runs.take(), expected);
+        }
     }
 }
 
@@ -116,7 +117,8 @@ fn clients_reach_every_node() {
 
 #[test]
 fn silent_followers_do_not_stop_the_load() {
-    let report = simulate(&[Mode::Correct, Mode::IgnoresAll, Mode::IgnoresAll], "none");
+    let campaign = campaign(&[Mode::Correct, Mode::IgnoresAll, Mode::IgnoresAll], "none");
+    let report = test(campaign).may_drop_requests().simulate(0..20).unwrap();
     assert!(report.holds() && report.operations > 20 * 40, "{report}");
 }
 
@@ -126,6 +128,42 @@ fn defaults_include_late_duplicates_and_unordered_resume() {
     assert!(simulate_reads(&nodes, "none").holds());
     for fault in ["duplicate", "pause"] {
         assert_violates(&simulate_reads(&nodes, fault), "panic", "an old message");
+    }
+}
+
+#[test]
+fn plan_with_duplicates_has_late_ones() {
+    let nodes = [Mode::SendsTo(1), Mode::AssumesOrder];
+    let is_found = |list: &str| {
+        (0..10).any(|seed| {
+            let choices = &mut Tape::seeded_stream(seed, 1);
+            let plan = FaultPlan::uniform(choices, list.parse().unwrap(), 4_000_000_000);
+            let settings = Settings { plan, ..Settings::new(2) };
+            let outcome =
+                simulator::run(&settings, &nodes, &mut Reader, &mut (), Tape::seeded(seed));
+            outcome.unwrap().violation.is_some()
+        })
+    };
+    assert!(is_found("duplicate") && !is_found("duplicate,-late-duplicate"));
+}
+
+/// Sends a read to n0 every 40 ms.
+struct Reader;
+
+impl Workload<Register> for Reader {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, Register>) {
+        cx.set_timer(Duration::from_millis(40), 0);
+    }
+
+    fn on_timer(&mut self, _: u64, cx: &mut WorkloadContext<'_, Register>) {
+        cx.request(NodeId(0), (RequestId(0), None));
+        self.start(cx);
+    }
+
+    fn on_event(&mut self, _: NodeId, _: Response, _: &mut WorkloadContext<'_, Register>) {}
+
+    fn is_done(&self) -> bool {
+        true
     }
 }
 
@@ -165,7 +203,7 @@ fn minimized_failure_is_a_regression_test() {
         [(Mode::RespondsEarly, "linearizability"), (Mode::StuckAfterRestart, "stall")]
     {
         let nodes = [mode];
-        let buggy = test(Campaign::new(&nodes));
+        let buggy = test(Campaign::new(&nodes)).may_drop_requests();
         let failure = buggy.simulate(0..20).unwrap().failure.unwrap();
         let replay = buggy.minimize(&failure);
         let json = serde_json::to_string(&replay).unwrap();
@@ -195,18 +233,4 @@ fn replay_without_choices_is_eventually_fair() {
     let test = campaign(&[Mode::RejectsWrites], "none").test(&MODEL, generate, |it| Some(it.1));
     let replay = "seed=0 faults=none options=0 clients=1 turns=0 choices=".parse().unwrap();
     assert!(test.replay(&replay).unwrap().0.holds());
-}
-
-#[test]
-fn report_has_longest_pause_and_partition() {
-    let report = simulate(&[Mode::SendsTo(1), Mode::RejectsAll], "pause,partition");
-    let text = report.to_string();
-    assert!(report.notes().is_empty() && text.contains("`Trial::chaos`"), "{text}");
-
-    // They last at most a fifth of the chaos phase.
-    for label in ["longest pause ", "longest partition "] {
-        let (ms, _) = text.split_once(label).unwrap().1.split_once("ms").unwrap();
-        assert!((300.0..=800.0).contains(&ms.parse::<f64>().unwrap()), "{text}");
-    }
-    assert!(!simulate(&[Mode::Correct], "crash,partition").to_string().contains("longest"));
 }

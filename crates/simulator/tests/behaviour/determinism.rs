@@ -26,12 +26,12 @@ fn golden_seeds_keep_their_hashes() {
     let hash = |seed| count(&swarm_settings(seed, 5), Bug::None, 50, Tape::seeded(seed)).hash;
     let lines = Vec::from_iter((0..6).map(|seed| format!("{:016x}\n", hash(seed))));
     expect![[r#"
-        a28f70ee1d7de39d
-        4573c940ad42fe55
-        8320853462b6e9e7
-        c286b28401d8f5db
-        289f6fcb14873a1f
-        d7f214ca52471ecd
+        8450e2c4f80ca543
+        a3dddfd6e378d95b
+        7efcd5513d8591fd
+        fde83fddb96bef4c
+        7e0ac48937428492
+        64ffd8e3d181ec60
     "#]]
     .assert_eq(&lines.concat());
 

@@ -62,7 +62,7 @@ fn following(pattern: &str) -> impl Fn(&Cluster<'_, Ticker>) -> Result<(), Strin
 /// The violation of a check that has 3 s to become true for 2 s.
 fn violation(pattern: &str) -> Option<String> {
     let campaign = Campaign::<Ticker>::new(&[None, Some(SECOND)])
-        .trial(Trial { faults: "loss".parse().unwrap(), clients: 0, ..Trial::default() })
+        .trial(Trial { faults: "none".parse().unwrap(), clients: 0, ..Trial::default() })
         .eventually("agreement", 3 * SECOND, 2 * SECOND, following(pattern));
     let report = campaign.test_nodes(|_, _| ()).simulate(0..2).unwrap();
     assert_eq!(report.holds(), report.failure.is_none(), "{report}");

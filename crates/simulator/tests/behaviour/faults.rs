@@ -30,7 +30,7 @@ fn single_enabled_fault_is_always_injected() {
             assert!(outcome.faults.get(fault) > 0, "{fault} was not injected with seed {seed}");
             assert_eq!(outcome.silent_faults, []);
             let others: Vec<_> =
-                outcome.faults.iter().filter(|&(other, _)| other != fault).collect();
+                outcome.faults.iter().filter(|&(other, _)| !only.contains(other)).collect();
             assert_eq!(others, [], "{fault} caused other faults with seed {seed}");
         }
     }

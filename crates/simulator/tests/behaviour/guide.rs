@@ -25,7 +25,7 @@ fn own_protocol_guide_follows_its_example() {
     let (report, mut diagram) = test.replay(&replay).unwrap();
     let chapters = [
         ("all faults healed", "n2 has crashed before its fsync, and restarted"),
-        ("returns 6", "A read at n1 returns 6"),
+        ("returns 2", "A read at n1 returns 2"),
         ("returns 0", "A later read at n2 returns 0"),
     ];
     for (text, title) in chapters {

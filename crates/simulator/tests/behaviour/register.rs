@@ -204,7 +204,10 @@ pub(crate) fn simulate(nodes: &[Mode], faults: &str) -> SimulationReport {
 
 pub(crate) fn simulate_reads(nodes: &[Mode], faults: &str) -> SimulationReport {
     let read = |id, _: &mut dyn Choose| (None, (id, None));
-    campaign(nodes, faults).simulate(&MODEL, read, |response| Some(response.1), 0..100).unwrap()
+    campaign(nodes, faults)
+        .test(&MODEL, read, |response| Some(response.1))
+        .simulate(0..100)
+        .unwrap()
 }
 
 #[track_caller]
@@ -216,7 +219,11 @@ pub(crate) fn assert_violates(report: &SimulationReport, rule: &str, text: &str)
 }
 
 #[track_caller]
-pub(crate) fn assert_holds_with_note(report: &SimulationReport, text: &str) {
-    assert!(report.holds() && report.notes().len() == 1, "{report}");
-    assert!(report.to_string().split_once("\nnote: ").unwrap().1.contains(text), "{report}");
+pub(crate) fn assert_doubts(report: &SimulationReport, text: &str) {
+    let printed = report.to_string();
+    assert!(
+        !report.holds() && printed.starts_with("unknown") && printed.contains(text),
+        "{report}"
+    );
+    assert!(matches!(&report.doubts()[..], [doubt] if doubt.contains(text)), "{report}");
 }

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use simulator::diagram::space_time::SpaceTime;
 use simulator::{Campaign, Replay, SimulationReport};
 
-use crate::register::{Mode, assert_holds_with_note, assert_violates, campaign, simulate, test};
+use crate::register::{Mode, assert_doubts, assert_violates, campaign, simulate, test};
 
 fn minimized(mode: Mode, faults: &str) -> (SimulationReport, SpaceTime) {
     let nodes = [mode];
@@ -78,7 +78,7 @@ fn duplicate_and_overtaken_messages_are_marked() {
 #[test]
 fn liveness_failure_shows_faults_and_cut() {
     let (report, diagram) = minimized(Mode::StuckAfterRestart, "crash");
-    assert_in_order(&report.to_string(), &["stall", "last success: client 0", "faults: crash 1"]);
+    assert_in_order(&report.to_string(), &["stuck-node", "last success: client 0", "faults: crash 1"]);
 
     let outline = diagram.outline();
     assert_in_order(&outline, &["is new", "n0 crashes", "is recovered", "Done", "trace is cut"]);
@@ -90,7 +90,7 @@ fn messages_do_not_displace_faults() {
     let report = simulate(&[Mode::StuckAfterRestart], "crash");
     let busy = test(campaign(&[Mode::StuckAndBusy(300)], "crash"));
     let (replayed, diagram) = busy.replay(&whole_run(&report, "crash")).unwrap();
-    assert_violates(&replayed, "stall", "");
+    assert_violates(&replayed, "stuck-node", "");
 
     let text = diagram.text();
     let crashes = replayed.faults.get(simulator::Fault::Crash);
@@ -100,14 +100,14 @@ fn messages_do_not_displace_faults() {
 }
 
 #[test]
-fn nondeterministic_replay_has_a_note() {
+fn nondeterministic_replay_is_unknown() {
     let replay = "seed=0 faults=none options=0 clients=1 turns=9 choices=".parse().unwrap();
     let (report, _) = test(campaign(&[Mode::SendsInHashOrder], "none")).replay(&replay).unwrap();
-    assert_holds_with_note(&report, "nondeterminism");
+    assert_doubts(&report, "nondeterminism");
 }
 
 #[test]
-fn failure_that_never_repeats_has_a_note() {
+fn failure_that_never_repeats_is_unknown() {
     let runs = Cell::new(0);
     let open = |_, restarts| {
         runs.set(runs.get() + u32::from(restarts == 0));
@@ -117,6 +117,6 @@ fn failure_that_never_repeats_has_a_note() {
     let replay = test.minimize(&test.simulate(0..1).unwrap().failure.unwrap());
 
     let runs_before = runs.get();
-    assert_holds_with_note(&test.replay(&replay).unwrap().0, "nondeterminism");
+    assert_doubts(&test.replay(&replay).unwrap().0, "nondeterminism");
     assert_eq!(runs.get(), runs_before + 1, "`open` sees a passing run once");
 }

@@ -98,7 +98,12 @@ fn run_campaign<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Simulat
     let outcome_of =
         |Response(_, sum)| Some(sum.map_or(RequestOutcome::NotExecuted, RequestOutcome::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).simulate(&model, generate, outcome_of, 0..20).unwrap()
+    campaign
+        .trial(trial)
+        .test(&model, generate, outcome_of)
+        .may_drop_requests()
+        .simulate(0..20)
+        .unwrap()
 }
 
 #[test]
@@ -192,7 +197,7 @@ fn open_is_called_for_every_start() {
     assert!(report.holds(), "{report}");
 
     let opened = opened.into_inner();
-    assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 20);
+    assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 21, "one seed runs twice");
     assert!(opened.contains(&2), "{opened:?}");
     assert!(opened.windows(2).all(|pair| pair[1] == 0 || pair[1] == pair[0] + 1), "{opened:?}");
 }

@@ -41,6 +41,7 @@ fn variants_keep_their_names() {
     assert_variants::<Links>("fifo reordering");
     assert_variants::<Fault>(
         "loss duplicate reorder delay partition one-way partial crash torn slow-disk disk-failure
-         pause clock-offset clock-drift clock-jump lost-disk",
+         pause clock-offset clock-drift clock-jump lost-disk late-duplicate unordered-resume slow-step
+         bandwidth triggered outage",
     );
 }

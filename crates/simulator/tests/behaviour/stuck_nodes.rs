@@ -1,10 +1,10 @@
 //! The probes of each node after healing.
 #![cfg(feature = "checker")]
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use simulator::{SimulationReport, Specification};
+use simulator::Specification;
 use transport::environment::Choose;
 use transport::{RequestId, RequestOutcome};
 
@@ -12,16 +12,15 @@ use crate::register::{Mode, Response, assert_violates, campaign, simulate, test}
 
 const STUCK: [Mode; 3] = [Mode::Correct, Mode::RejectsAll, Mode::TimesOutWritesFor(u64::MAX)];
 
-fn probe(nodes: &[Mode]) -> SimulationReport {
-    test(campaign(nodes, "none")).probe_each_node().simulate(0..5).unwrap()
-}
-
 #[test]
 fn stuck_node_is_found_and_minimized() {
-    assert!(simulate(&STUCK, "none").holds());
-    assert_violates(&probe(&[Mode::IgnoresAll, Mode::Correct]), "stuck-node", "n0 neither");
+    assert_violates(
+        &simulate(&[Mode::IgnoresAll, Mode::Correct], "none"),
+        "stuck-node",
+        "n0 neither",
+    );
 
-    let test = test(campaign(&STUCK, "crash,pause")).probe_each_node();
+    let test = test(campaign(&STUCK, "crash,pause"));
     let failure = test.simulate(0..1).unwrap().failure.unwrap();
     let (report, _) = test.replay(&test.minimize(&failure)).unwrap();
     assert_violates(&report, "stuck-node", "n2 neither executes nor rejects Some(");
@@ -36,14 +35,14 @@ fn slow_or_rejecting_node_is_not_stuck() {
         &[Mode::Correct, Mode::TimesOutWritesFor(60), Mode::TimesOutWritesFor(120)],
     ];
     for nodes in clusters {
-        let report = probe(nodes);
+        let report = simulate(nodes, "none");
         assert!(report.holds(), "{nodes:?}: {report}");
     }
 }
 
 #[test]
 fn blocking_operations_are_not_probed() {
-    let test = || test(campaign(&STUCK, "none")).probe_each_node();
+    let test = || test(campaign(&STUCK, "none"));
     assert!(test().may_block(Option::is_some).simulate(0..5).unwrap().holds());
     assert!(test().may_block(|_| true).simulate(0..5).unwrap().holds());
     assert!(!test().may_block(Option::is_none).simulate(0..5).unwrap().holds());
@@ -61,33 +60,24 @@ fn node_gets_at_most_eight_kinds() {
         Some(RequestOutcome::Done(()))
     };
 
-    let test = campaign(&[Mode::Correct], "none").test(&model, generate, outcome_of);
-    let report = test.probe_each_node().simulate(0..1).unwrap();
+    // With a callback, the campaign does not repeat its only seed.
+    let test =
+        campaign(&[Mode::Correct], "none").after_run(|_, _| {}).test(&model, generate, outcome_of);
+    let report = test.simulate(0..1).unwrap();
     assert_eq!(requests.borrow().len() as u64, report.operations + 8);
 }
 
 #[test]
-fn required_responses_only_name_the_node() {
-    let steps = Cell::new(0);
-    let test = || {
-        test(campaign(&STUCK, "none").always("counts", |_| {
-            steps.set(steps.get() + 1);
-            true
-        }))
-    };
-    let plain = test().simulate(0..5).unwrap();
-    let plain_steps = steps.take();
-
-    let report = test().require_responses().simulate(0..5).unwrap();
-    assert!(report.holds() && report.notes().is_empty(), "{report}");
-    assert!(report.to_string().contains("in seed 0, n2 neither"), "{report}");
-    assert_eq!((report.trace_hash(), steps.get()), (plain.trace_hash(), plain_steps));
+fn nodes_that_may_drop_requests_are_not_probed() {
+    let test = || test(campaign(&STUCK, "none")).may_drop_requests();
+    assert!(test().require_responses().simulate(0..5).unwrap().holds());
+    assert_violates(&test().probe_each_node().simulate(0..5).unwrap(), "stuck-node", "n2");
 }
 
 #[test]
 fn trace_reaches_stuck_node_behind_slow_one() {
     let nodes = [Mode::Correct, Mode::TimesOutWritesFor(10), Mode::IgnoresAll];
-    let test = test(campaign(&nodes, "none")).probe_each_node();
+    let test = test(campaign(&nodes, "none"));
     let replay = "seed=0 faults=none options=0 clients=1 turns=0 choices=".parse().unwrap();
     let (report, diagram) = test.replay(&replay).unwrap();
     assert_violates(&report, "stuck-node", "n2 neither");

@@ -79,7 +79,8 @@ fn event_triggers_fault_on_its_node() {
         for seed in 0..10 {
             let outcome = run(fault, &mut client, Tape::seeded(seed));
             assert!(outcome.holds());
-            assert!(outcome.faults.iter().all(|(injected, _)| injected == fault));
+            let is_expected = |injected| [fault, Fault::Triggered].contains(&injected);
+            assert!(outcome.faults.iter().all(|(injected, _)| is_expected(injected)));
             count += outcome.faults.get(fault);
         }
 

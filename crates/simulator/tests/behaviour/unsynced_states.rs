@@ -13,7 +13,7 @@ fn comparing<'a>(nodes: &'a [Mode], faults: &str) -> Campaign<'a, Register, u64>
 /// Accepts every history, so that only the comparison can fail.
 fn simulate(campaign: Campaign<'_, Register, u64>) -> SimulationReport {
     let model = Specification::new((), |(), _: &Operation| ());
-    campaign.simulate(&model, generate, |_| Some(RequestOutcome::Done(())), 0..20).unwrap()
+    campaign.test(&model, generate, |_| Some(RequestOutcome::Done(()))).simulate(0..20).unwrap()
 }
 
 #[test]
