@@ -10,13 +10,11 @@ use concord_campaigns::sim::{Faults, Scenario, Situations, Tally};
 use consistency::history::write_json_lines;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use rayon::prelude::*;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
-use simulator::{Fault, FaultCounts, FaultSet, Tape, Violation};
+use simulator::{Fault, FaultCounts, Tape, Violation};
 
 use crate::exit::BadInput;
-
-/// The number of seeds after which swarm testing should have injected every fault.
-const SWARM_SEEDS_MIN: u64 = 40;
 
 /// The number of seeds whose results are held in memory at a time.
 const BATCH_SIZE: u64 = 4_096;
@@ -34,8 +32,6 @@ struct SeedResult {
     virtual_ns: u64,
     hash: u64,
     faults: FaultCounts,
-    /// The faults that were enabled for this seed.
-    planned: FaultSet,
     tally: Tally,
     situations: Situations,
     violation: Option<Violation>,
@@ -53,8 +49,9 @@ pub(crate) struct Campaign {
     pub(crate) virtual_ns: u64,
     pub(crate) elapsed: Duration,
     pub(crate) faults: FaultCounts,
-    #[serde(with = "super::shard::as_text")]
-    pub(crate) planned: FaultSet,
+    /// Only shards of earlier releases have this field.
+    #[serde(default, skip_serializing)]
+    planned: IgnoredAny,
     /// Coverage counters.
     pub(crate) situations: Situations,
     /// The hash of all trace hashes, in order. `None` for merged shards.
@@ -119,7 +116,6 @@ fn run_seeds(scenario: &Scenario, seeds: Range<u64>, stops: bool) -> Result<Camp
 
 fn run_seed(scenario: &Scenario, seed: u64) -> Result<SeedResult, BadInput> {
     let setup = scenario.setup(seed)?;
-    let planned = setup.plan.enabled();
     let run = scenario.run(&setup, Tape::seeded(seed).unrecorded())?;
     Ok(SeedResult {
         seed,
@@ -127,7 +123,6 @@ fn run_seed(scenario: &Scenario, seed: u64) -> Result<SeedResult, BadInput> {
         virtual_ns: run.outcome.virtual_ns,
         hash: run.outcome.hash,
         faults: run.outcome.faults,
-        planned,
         tally: run.tally,
         situations: run.situations,
         violation: run.outcome.violation,
@@ -144,7 +139,6 @@ impl Campaign {
         self.virtual_ns = self.virtual_ns.saturating_add(seed.virtual_ns);
         self.faults.merge(&seed.faults);
         self.situations.merge(&seed.situations);
-        seed.planned.iter().for_each(|fault| self.planned.insert(fault));
 
         // Multiplying by an odd constant makes the hash depend on the order of the seeds.
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -172,8 +166,6 @@ impl Campaign {
         self.elapsed = self.elapsed.saturating_add(other.elapsed);
         self.faults.merge(&other.faults);
         self.situations.merge(&other.situations);
-        let planned = other.planned.iter();
-        planned.for_each(|fault| self.planned.insert(fault));
 
         self.hash = None;
         self.sum = self.sum.wrapping_add(other.sum);
@@ -187,13 +179,9 @@ impl Campaign {
         self.given_up = first.min_by_key(|&(seed, _)| seed);
     }
 
-    /// The faults that were enabled but never injected. Swarm testing enables a fault in only some
-    /// seeds, often at a low rate, so small campaigns are exempt.
+    /// The faults that were named but never injected.
     pub(crate) fn silent_faults(&self, scenario: &Scenario) -> Vec<Fault> {
-        if scenario.faults == Faults::Swarm && self.seeds < SWARM_SEEDS_MIN {
-            return Vec::new();
-        }
-        self.faults.silent(self.planned)
+        scenario.faults.set().named().filter(|&fault| self.faults.get(fault) == 0).collect()
     }
 
     /// The required coverage counters (*situations*) that stayed at zero. Applies only to a
@@ -204,7 +192,7 @@ impl Campaign {
         let has_default_load =
             scenario.clients >= super::CLIENTS && scenario.operations >= super::OPERATIONS;
         let is_required = self.seeds >= system.seeds
-            && scenario.faults == Faults::Swarm
+            && scenario.faults == Faults::all()
             && scenario.nodes >= 3
             && (has_default_load || scenario.protocol == super::Protocol::Redis);
         scenario.situations().filter(|it| is_required && !self.situations.contains(it)).collect()

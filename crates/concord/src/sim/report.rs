@@ -13,7 +13,7 @@ mod json;
 mod replay;
 mod text;
 
-use concord_campaigns::sim::Scenario;
+use concord_campaigns::sim::{Faults, Scenario};
 use consistency::verdict::Consistency;
 use simulator::{Fault, FaultSet};
 
@@ -27,8 +27,8 @@ use crate::share::ShardSpec;
 /// A campaign, and the replay file of its first failure.
 pub(crate) struct Report {
     scenario: Scenario,
-    /// The faults that the command line named, including those that the protocol excludes.
-    requested: FaultSet,
+    /// The faults of the command line, including those that the protocol excludes.
+    requested: Faults,
     campaign: Campaign,
     /// Set once the file has been written.
     replay: Option<ReplayFile>,
@@ -47,7 +47,7 @@ struct ShardIdentity {
 }
 
 impl Report {
-    pub(crate) const fn new(scenario: Scenario, requested: FaultSet, campaign: Campaign) -> Self {
+    pub(crate) const fn new(scenario: Scenario, requested: Faults, campaign: Campaign) -> Self {
         Self { scenario, requested, campaign, replay: None, shard: None, lacks_shards: false }
     }
 
@@ -55,12 +55,12 @@ impl Report {
     pub(crate) fn merged(shards: &Shards) -> Self {
         let Options { scenario, asked: requested, .. } = &shards.options;
         let lacks_shards = !shards.missing().is_empty();
-        Self { lacks_shards, ..Self::new(scenario.clone(), *requested, shards.whole()) }
+        Self { lacks_shards, ..Self::new(scenario.clone(), requested.clone(), shards.whole()) }
     }
 
     /// Adds the data that `concord merge` needs to the JSON object.
     pub(crate) fn mark_as_shard(&mut self, share: ShardSpec, seeds: u64) -> Result<(), BadInput> {
-        let options = Options::new(seeds, &self.scenario, self.requested)?;
+        let options = Options::new(seeds, &self.scenario, self.requested.clone())?;
         self.shard = Some(ShardIdentity { share, options });
         Ok(())
     }
@@ -77,7 +77,7 @@ impl Report {
     pub(crate) fn ending(&self) -> Ending {
         let campaign = &self.campaign;
 
-        // A fault that was enabled but never injected was not tested.
+        // A fault that was named but never injected was not tested.
         let silent = campaign.silent_faults(&self.scenario);
         let is_covered = silent.is_empty() && campaign.missed_situations(&self.scenario).is_empty();
         let is_complete = campaign.unknowns.is_empty() && !self.lacks_shards;
@@ -104,13 +104,14 @@ impl Report {
     /// Whether the protocol excludes all of the requested faults.
     fn excludes_all_faults(&self) -> bool {
         let admitted = (self.scenario.protocol.entry().faults)();
-        !self.requested.is_empty() && !self.requested.iter().any(|fault| admitted.contains(fault))
+        let requested = self.requested.set();
+        !requested.is_empty() && !requested.iter().any(|fault| admitted.contains(fault))
     }
 
     /// The faults that the protocol assumes not to happen.
     fn excluded_faults(&self) -> Vec<Fault> {
         let admitted = (self.scenario.protocol.entry().faults)();
-        let all: FaultSet = FaultSet::all().iter().chain(self.requested.iter()).collect();
+        let all: FaultSet = FaultSet::all().iter().chain(self.requested.set().iter()).collect();
         all.iter().filter(|&fault| !admitted.contains(fault)).collect()
     }
 

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use concord_campaigns::sim::{Scenario, hash_text};
+use concord_campaigns::sim::{Faults, Scenario, hash_text};
 use serde::{Deserialize, Serialize};
-use simulator::{FaultSet, Tape};
+use simulator::Tape;
 
 use super::campaign::Campaign;
 use crate::exit::BadInput;
@@ -34,13 +34,13 @@ pub(crate) struct Options {
     seeds: u64,
     pub(crate) scenario: Scenario,
     #[serde(with = "as_text")]
-    pub(crate) asked: FaultSet,
+    pub(crate) asked: Faults,
     /// The hash of a few runs, which identifies the build.
     probe: String,
 }
 
 impl Options {
-    pub(crate) fn new(seeds: u64, scenario: &Scenario, asked: FaultSet) -> Result<Self, BadInput> {
+    pub(crate) fn new(seeds: u64, scenario: &Scenario, asked: Faults) -> Result<Self, BadInput> {
         let mut probe = 0_u64;
         for seed in 0..PROBES {
             let run = scenario.run(&scenario.setup(seed)?, Tape::seeded(seed).unrecorded())?;
@@ -111,22 +111,22 @@ impl Shards {
     }
 }
 
-pub(crate) mod as_text {
+mod as_text {
+    use concord_campaigns::sim::Faults;
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
-    use simulator::FaultSet;
 
-    pub(crate) fn serialize<S: Serializer>(set: &FaultSet, out: S) -> Result<S::Ok, S::Error> {
-        out.collect_str(set)
+    pub(crate) fn serialize<S: Serializer>(faults: &Faults, out: S) -> Result<S::Ok, S::Error> {
+        out.collect_str(faults)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<FaultSet, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Faults, D::Error> {
         String::deserialize(from)?.parse().map_err(D::Error::custom)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use concord_campaigns::sim::{Faults, Protocol};
+    use concord_campaigns::sim::Protocol;
 
     use super::*;
     use crate::sim::campaign;
@@ -137,7 +137,7 @@ mod tests {
             nodes: 3,
             clients: 2,
             operations: 20,
-            faults: Faults::Swarm,
+            faults: Faults::all(),
             slow_steps: false,
             weaken: None,
             fixed: None,
@@ -147,7 +147,7 @@ mod tests {
     fn shard(number: u64, count: u64) -> Shard {
         let scenario = scenario();
         let share = ShardSpec { number, count };
-        let options = Options::new(23, &scenario, FaultSet::all()).expect("a scenario");
+        let options = Options::new(23, &scenario, Faults::all()).expect("a scenario");
         let campaign = campaign::run(&scenario, share.seeds(23)).expect("a campaign");
         Shard::new(share, options, campaign)
     }

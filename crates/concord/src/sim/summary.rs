@@ -2,9 +2,8 @@
 //!
 //! Without `--verbose`, a default campaign that holds fits a terminal of 80 by 24 characters.
 
-use concord_campaigns::sim::{Protocol, Scenario};
+use concord_campaigns::sim::{Faults, Protocol, Scenario};
 use concord_models::explore::{hanging, weaknesses, wrap};
-use simulator::FaultSet;
 
 use super::report::{Report, print_verbose_header};
 use crate::exit::Ending;
@@ -60,15 +59,19 @@ fn print_columns(protocol: &str, runs: &str, property: &str, verdict: &str) {
 }
 
 /// Prints what is about to be run. `scenario` belongs to the first protocol.
-pub(super) fn print_opening(protocols: &[Protocol], scenario: &Scenario, faults: FaultSet) {
+pub(super) fn print_opening(protocols: &[Protocol], scenario: &Scenario, faults: &Faults) {
     let subject = match protocols {
         [protocol] => protocol.name().to_owned(),
         _ => format!("{} protocols", protocols.len()),
     };
-    let faults = match faults {
-        _ if faults == FaultSet::all() => "crashes, partitions and other faults".to_owned(),
-        _ if faults.is_empty() => "no faults".to_owned(),
-        _ => format!("the faults {faults}"),
+    let faults = if *faults == Faults::all() {
+        "crashes, partitions and other faults".to_owned()
+    } else if faults.set().is_empty() {
+        "no faults".to_owned()
+    } else if faults.is_swarm() {
+        format!("random subsets of the faults {faults}")
+    } else {
+        format!("the faults {}", faults.set())
     };
     say!("Simulating {subject} on {}, with {faults}.", counted(scenario.nodes.into(), "node"));
 

@@ -1,6 +1,7 @@
 //! Systems behind `concord sim`: each protocol with its workload and invariants, run from a seed.
 
-pub use concord_harness::case::{Drawn, Faults, Setup};
+pub use concord_harness::case::{Drawn, Setup};
+pub use concord_harness::faults::Faults;
 pub use concord_harness::outline::{final_states, outline};
 pub use concord_harness::situations::Situations;
 pub use concord_harness::system::{About, Entry, SeedRun, WriteHistory};

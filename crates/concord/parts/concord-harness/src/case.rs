@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::{EnvironmentPlan, FaultPlan, FaultSet, SlowSteps};
+use simulator::FaultPlan;
 
 /// The longest phase of a short run. It leaves time for an election.
 const SHORT_PHASE: Duration = Duration::from_millis(300);
@@ -41,40 +41,14 @@ impl Case {
     }
 }
 
-/// How the faults of a seed are selected.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Faults {
-    /// A random subset of all faults (swarm testing).
-    Swarm,
-    /// Exactly these faults, named as on the command line.
-    Listed(String),
-}
-
-impl Faults {
-    /// Swarm testing for the set of all faults, and a fixed list for any other set.
-    pub fn from_set(set: FaultSet) -> Self {
-        if set == FaultSet::all() { Self::Swarm } else { Self::Listed(set.to_string()) }
-    }
-}
-
 /// The faults of a run and the limits of its nodes.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Setup {
-    /// The faults to inject.
+    /// The faults to inject. The system determines the duration of the chaos phase.
     pub plan: FaultPlan,
     /// The limits of the nodes, serialized by the system.
     pub limits: serde_json::Value,
-    /// The injection of slow steps, if enabled.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub slow_steps: Option<SlowSteps>,
-    /// Whether messages and records pass through the runtime's codec.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub codec: bool,
-    /// The environment options, including event-triggered faults.
-    #[serde(default)]
-    pub environment: EnvironmentPlan,
     /// Whether every invariant is checked after every step, as in a minimized run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_thorough: bool,

@@ -11,6 +11,8 @@
 //! An abandoned operation is *unknown* if any attempt may take effect, now or later. Otherwise it
 //! *failed*.
 //!
+//! During an outage, the pauses grow: see [`paced`].
+//!
 //! After the last fault, each client runs a few more operations and never gives up. The run ends
 //! when all have completed and the nodes have had time to settle. [`LoadedClients`] first requires
 //! progress under continuing load.
@@ -31,6 +33,8 @@ use super::tally::Tally;
 
 /// The mean pause before a retry.
 const BACKOFF_NS: u64 = 20_000_000;
+/// How many times faster than with [`WorkloadContext::pace`] a pause grows during an outage.
+const OUTAGE_SLOWDOWN: u32 = 8;
 /// The ID of the timer that ends the settling period. Client timers have lower IDs.
 pub const SETTLED: u64 = u64::MAX;
 
@@ -273,7 +277,7 @@ impl<D: Dialogue> Clients<D> {
     fn become_idle(
         &mut self,
         index: usize,
-        delay_ns: u64,
+        delay: Duration,
         cx: &mut WorkloadContext<'_, D::Process>,
     ) {
         let pause_ns = if cx.is_healed() {
@@ -283,7 +287,7 @@ impl<D: Dialogue> Clients<D> {
         };
         if let Some(client) = self.clients.get_mut(index) {
             client.busy = None;
-            let pause = Duration::from_nanos(pause_ns.saturating_add(delay_ns));
+            let pause = paced(Duration::from_nanos(pause_ns), cx).saturating_add(delay);
             cx.set_timer(pause, client.next_ticket(index));
         }
 
@@ -363,7 +367,7 @@ impl<D: Dialogue> Clients<D> {
                 if let Some(busy) = &mut client.busy {
                     busy.is_backing_off = true;
                 }
-                cx.set_timer(pause, client.next_ticket(index));
+                cx.set_timer(cx.pace(pause), client.next_ticket(index));
             }
         }
     }
@@ -401,7 +405,9 @@ impl<D: Dialogue> Clients<D> {
         if let Err(violation) = given_up {
             cx.violate(violation);
         }
-        self.become_idle(index, 0, cx);
+
+        let delay = if is_in_doubt { cx.back_off(Duration::ZERO) } else { Duration::ZERO };
+        self.become_idle(index, delay, cx);
     }
 
     /// The client that owns `ticket`, unless the ticket is stale.
@@ -433,7 +439,7 @@ impl<D: Dialogue> Clients<D> {
         match self.dialogue.answer(index, operation, event, cx.now())? {
             Answer::Done => {
                 self.tally.ok += 1;
-                self.become_idle(index, 0, cx);
+                self.become_idle(index, Duration::ZERO, cx);
             }
             Answer::Next => self.send_request(index, cx),
             Answer::Refused(leader) => self.retry(index, leader, cx),
@@ -446,8 +452,8 @@ impl<D: Dialogue> Clients<D> {
 
 impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     fn start(&mut self, cx: &mut WorkloadContext<'_, D::Process>) {
-        let start_ns = self.dialogue.start_ns(cx);
-        (0..self.clients.len()).for_each(|index| self.become_idle(index, start_ns, cx));
+        let start = Duration::from_nanos(self.dialogue.start_ns(cx));
+        (0..self.clients.len()).for_each(|index| self.become_idle(index, start, cx));
     }
 
     fn on_event(
@@ -509,7 +515,7 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
             };
             client.left = D::operations_after_heal(index);
             if client.busy.is_none() {
-                self.become_idle(index, 0, cx);
+                self.become_idle(index, Duration::ZERO, cx);
             }
         }
     }
@@ -554,6 +560,15 @@ pub(crate) fn is_request_id(word: &str) -> bool {
 pub fn any_node<P: Simulated>(cx: &mut WorkloadContext<'_, P>) -> NodeId {
     let count = cx.nodes().count() as u64;
     NodeId(u32::try_from(cx.choose(count)).unwrap_or(0))
+}
+
+/// Returns the time that a client with a limited number of operations waits in place of `pause`.
+///
+/// That is `pause` itself, except in an outage. With [`WorkloadContext::pace`] alone, a client would
+/// use up its operations early in the outage. This way, that takes about a fifth of them.
+pub fn paced<P: Simulated>(pause: Duration, cx: &WorkloadContext<'_, P>) -> Duration {
+    let scaled = pause.saturating_mul(OUTAGE_SLOWDOWN);
+    pause.saturating_add(cx.pace(scaled) - scaled)
 }
 
 /// A random pause before the next attempt.

@@ -8,6 +8,7 @@ pub mod clients;
 pub mod commands;
 pub mod disks;
 pub mod evidence;
+pub mod faults;
 pub mod limits;
 pub mod linearizable;
 pub mod log_bound;

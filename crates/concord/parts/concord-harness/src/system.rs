@@ -12,15 +12,16 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::{Row, SpaceTime};
 use simulator::{
-    Choices, Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape,
-    Workload,
+    Choices, Environment, Fault, FaultPlan, FaultSet, Inspector, Observer, Outcome, Settings,
+    Simulated, Tape, Workload,
 };
 use transport::environment::Choose;
 use transport::{Describe, Effect, NodeId, Process, Recover, Summary};
 
-use super::case::{Case, Faults, Setup, nanos};
+use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
 use super::evidence::Evidence;
+use super::faults::Faults;
 use super::situations::Situations;
 use super::tally::Tally;
 
@@ -50,7 +51,7 @@ pub trait System {
     /// The name and the description.
     const ABOUT: About;
 
-    /// The duration of fault injection, in virtual time.
+    /// The duration of fault injection, in virtual time. An outage extends it.
     const CHAOS: Duration = Duration::from_secs(4);
 
     /// The default number of seeds.
@@ -63,7 +64,7 @@ pub trait System {
     const LEADER_IS_ELECTED: bool = true;
 
     /// Adjusts the simulator settings to the node limits, and defines the events that trigger
-    /// faults. Each seed adds further environment options.
+    /// faults.
     fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
         Environment::new().triggers(|_, effects| {
             let is_checkpoint = |effect: &_| matches!(effect, Effect::Checkpoint { .. });
@@ -85,8 +86,12 @@ pub trait System {
         Self::limits(&mut Tape::replay(Choices::new()))
     }
 
-    /// Draws the faults that the workload injects itself. Not called for an explicit fault list.
+    /// Draws the faults that the workload injects itself. Called only if the list of faults
+    /// [allows them](Faults::allows_own_faults).
     fn draw_own_faults(_: &mut Self::Limits, _: &mut impl Choose) {}
+
+    /// Turns off the features that inject a fault which the list [forbids](Faults::forbids).
+    fn drop_forbidden_faults(_: &mut Self::Limits, _: &Faults) {}
 
     /// The configuration of node `id` among `nodes`.
     fn config(
@@ -204,7 +209,7 @@ pub type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::Error>>
 pub struct Entry {
     /// The description for users.
     pub about: About,
-    /// The duration of fault injection, in virtual time.
+    /// The duration of fault injection, in virtual time. An outage extends it.
     pub chaos: Duration,
     /// The default number of seeds.
     pub seeds: u64,
@@ -231,9 +236,10 @@ impl Entry {
             faults: S::faults,
             limits: |choices, faults| {
                 let mut limits = S::limits(choices);
-                if *faults == Faults::Swarm {
+                if faults.allows_own_faults() {
                     S::draw_own_faults(&mut limits, choices);
                 }
+                S::drop_forbidden_faults(&mut limits, faults);
                 serde_json::to_value(limits)
             },
             plain_limits: || serde_json::to_value(S::plain_limits()),
@@ -254,20 +260,13 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
 
     let (mut clients, mut invariants) = S::players(case, &limits);
     let mut settings = settings(case, setup, S::CHAOS);
-    let mut environment = S::environment(&limits, &mut settings);
-    if let Some(slow) = setup.slow_steps {
-        environment = environment.slow_steps(slow);
-    }
-    if setup.codec {
-        environment = environment.codec();
-    }
+    let mut environment = S::environment(&limits, &mut settings).swarm_codec();
     if setup.stores_log {
         environment = environment.stored_log(super::runtime_log::create);
     }
     if setup.is_thorough {
         environment = environment.thorough();
     }
-    let environment = environment.with_plan(&setup.environment);
 
     let Some(drawn) = setup.drawn else {
         let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);
@@ -331,8 +330,8 @@ fn open_at_first_activity<S: System>(diagram: &mut SpaceTime) {
 
 fn settings(case: &Case, setup: &Setup, chaos: Duration) -> Settings {
     Settings {
-        plan: setup.plan.clone(),
-        chaos_ns: nanos(case.phase(chaos)),
+        // A duration in the settings would leave no time for an outage.
+        plan: FaultPlan { chaos_ns: nanos(case.phase(chaos)), ..setup.plan.clone() },
         progress_ns: nanos(PROGRESS * case.clients.div_ceil(25)),
         events_max: EVENTS_MAX,
         ..Settings::new(case.nodes)

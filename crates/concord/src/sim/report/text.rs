@@ -2,7 +2,6 @@
 
 use concord_campaigns::sim::hash_text;
 use concord_models::explore::hanging;
-use simulator::FaultSet;
 
 use super::Report;
 use super::replay::ReplayFile;
@@ -82,15 +81,13 @@ impl Report {
     }
 
     fn print_faults(&self) {
-        let campaign = &self.campaign;
-        if campaign.planned.is_empty() {
+        let counts = self.campaign.faults.iter();
+        let faults = Vec::from_iter(counts.map(|(fault, count)| format!("{fault} {count}")));
+        if faults.is_empty() {
             say!("  none");
-        } else {
-            let faults: Vec<String> =
-                campaign.faults.iter().map(|(fault, count)| format!("{fault} {count}")).collect();
-            for row in faults.chunks(5) {
-                say!("  {}", row.join(", "));
-            }
+        }
+        for row in faults.chunks(5) {
+            say!("  {}", row.join(", "));
         }
     }
 
@@ -122,8 +119,7 @@ impl Report {
         let name = self.scenario.protocol.name();
 
         for fault in self.excluded_faults() {
-            let is_listed = self.requested != FaultSet::all() && self.requested.contains(fault);
-            if is_verbose || is_listed {
+            if is_verbose || self.requested.requires(fault) {
                 let why = self.scenario.protocol.entry().about.why_without(fault);
                 say!("{name}: left out: {fault}: {why}");
             }

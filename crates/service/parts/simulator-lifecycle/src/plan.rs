@@ -24,7 +24,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use simulator::Settings;
+use simulator::{Fault, FaultPlan, Settings};
 use transport::Time;
 use transport::environment::Choose;
 
@@ -180,16 +180,24 @@ impl Plan {
         (self.initial_members + self.added_members).max(3) + SPARE_HOSTS + copies.max(foreign_hosts)
     }
 
+    /// Removes the faults that apply to a protocol's process, and not to a whole host. The operator
+    /// loses disks itself.
+    #[must_use]
+    pub fn supported_faults(faults: FaultPlan) -> FaultPlan {
+        let faults = Fault::VARIANTS.into_iter().fold(faults, FaultPlan::without);
+        FaultPlan { lost_disk: None, codec: false, ..faults }
+    }
+
     /// Scales settings and their fault plan to the duration of a life-cycle run.
     pub fn adapt(settings: &mut Settings) {
         let nanos = |duration| (Time::ZERO + duration).as_nanos();
-        let scale = nanos(CHAOS) / settings.chaos_ns.max(1);
-        settings.chaos_ns = nanos(CHAOS);
+        let scale = nanos(CHAOS) / settings.plan.chaos_ns.max(1);
+        settings.plan = Self::supported_faults(settings.plan.clone());
+        settings.plan.chaos_ns = nanos(CHAOS);
         // Let the operator time out first: its report includes the state of each host.
         settings.progress_ns = nanos(2 * RECOVERY_MAX);
 
         let plan = &mut settings.plan;
-        plan.lost_disk = None;
         let kinds = [
             &mut plan.partition,
             &mut plan.one_way,

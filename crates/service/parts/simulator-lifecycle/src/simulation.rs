@@ -52,8 +52,7 @@ impl Simulation {
         let hosts = self.0.borrow().plan.hosts();
         let mut choices = Tape::seeded_stream(seed, 1);
         let plan = FaultPlan::swarm(&mut choices, FaultSet::all(), NOMINAL_CHAOS_NS);
-        let mut settings = Settings::new(hosts);
-        (settings.plan, settings.chaos_ns) = (plan, NOMINAL_CHAOS_NS);
+        let mut settings = Settings { plan, ..Settings::new(hosts) };
         settings.timeline_max = 2_000;
         settings.events_max = 2_000_000;
         Plan::adapt(&mut settings);

@@ -6,6 +6,7 @@ use concord_harness::case::{Drawn, Setup};
 use concord_harness::outline::{final_states, outline};
 use concord_harness::system::SeedRun;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use simulator::{Choices, Outcome, Tape, Violation};
 
 use super::seed::Scenario;
@@ -149,7 +150,13 @@ impl Artefact {
             let message = format!("has format {format}; this version reads format {FORMAT}");
             return Err(TestbedError::at(path, message));
         }
-        let artefact: Self = serde_json::from_slice(&text).map_err(parse_error)?;
+        let mut json: Value = serde_json::from_slice(&text).map_err(parse_error)?;
+        let artefact: Self = match json.pointer_mut("/case/fixed").and_then(upgrade_setup) {
+            Some(()) => serde_json::from_value(json),
+            // Only the text gives an error a line number.
+            None => serde_json::from_slice(&text),
+        }
+        .map_err(parse_error)?;
 
         // Apply the same ranges as the command line, which every valid file satisfies.
         let case = &artefact.case;
@@ -196,6 +203,26 @@ impl Artefact {
     }
 }
 
+/// Moves the options that earlier releases stored beside the fault plan into it. Returns `None` if
+/// the setup has none.
+fn upgrade_setup(setup: &mut Value) -> Option<()> {
+    let setup = setup.as_object_mut()?;
+    let mut options = serde_json::Map::new();
+    if let Some(environment) = setup.remove("environment") {
+        options.clone_from(environment.as_object()?);
+    }
+    if let Some(slow_steps) = setup.remove("slow_steps") {
+        // The frequency and the length of slow steps follow from their limit.
+        options.insert("slow_step_ns".to_owned(), slow_steps.get("limit_ns")?.clone());
+    }
+    if let Some(codec) = setup.remove("codec") {
+        options.insert("codec".to_owned(), codec);
+    }
+
+    let plan = setup.get_mut("plan")?.as_object_mut()?;
+    (!options.is_empty()).then(|| plan.extend(options))
+}
+
 /// A run repeated from its file.
 #[derive(Debug)]
 pub struct Replayed {
@@ -230,13 +257,30 @@ mod tests {
     use crate::sim::systems::planted::forbid_commits_above;
 
     #[test]
+    fn options_of_earlier_releases_move_into_the_plan() {
+        let mut json = serde_json::json!({
+            "plan": {"duplicate_ppm": 5},
+            "limits": null,
+            "slow_steps": {"limit_ns": 800, "gap_ns": 2_000, "longest_ns": 1_000},
+            "codec": true,
+            "environment": {"late_duplicate_ns": 7, "slow_step_ns": 0, "codec": false},
+        });
+        assert_eq!(upgrade_setup(&mut json), Some(()));
+
+        let plan = Setup::deserialize(&json).expect("a current setup").plan;
+        assert_eq!((plan.duplicate_ppm, plan.late_duplicate_ns), (5, 7));
+        assert_eq!((plan.slow_step_ns, plan.codec), (800, true));
+        assert_eq!(upgrade_setup(&mut json), None);
+    }
+
+    #[test]
     fn thorough_run_stops_at_first_durability_violation() {
         let scenario = Scenario {
             protocol: Protocol::Strong,
             nodes: 3,
             clients: 2,
             operations: 40,
-            faults: Faults::Listed("slow-disk".to_owned()),
+            faults: "slow-disk".parse().expect("a fault"),
             slow_steps: false,
             weaken: Some("abd-replica-answers-before-durable".to_owned()),
             fixed: None,
@@ -263,7 +307,7 @@ mod tests {
             nodes: 3,
             clients: 2,
             operations: 40,
-            faults: Faults::Swarm,
+            faults: Faults::all(),
             slow_steps: false,
             weaken: None,
             fixed: None,

@@ -13,7 +13,7 @@ use concord_harness::situations::Situations;
 use concord_harness::system::{About, Entry, SeedRun, System};
 use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
-use simulator::{Environment, EnvironmentPlan, Outcome, Settings, Tape};
+use simulator::{Environment, Outcome, Settings, Tape};
 use simulator_lifecycle::{
     BadSelection, Enumeration, Host, HostConfig, Operator, Plan, Simulation,
 };
@@ -31,16 +31,8 @@ pub(super) fn run(
     tape: Tape,
 ) -> Result<SeedRun, TestbedError> {
     let limits = serde_json::to_value(plan).map_err(TestbedError::new)?;
-    // These options apply to a protocol process, but here the simulator steps whole hosts.
-    let environment = EnvironmentPlan::default();
-    let setup = Setup {
-        limits,
-        environment,
-        slow_steps: None,
-        codec: false,
-        stores_log: false,
-        ..setup.clone()
-    };
+    // The log belongs to a protocol process, but here the simulator steps whole hosts.
+    let setup = Setup { limits, stores_log: false, ..setup.clone() };
     (Entry::of::<LifeCycle>().run)(&Case { nodes: plan.hosts(), ..*case }, &setup, tape)
 }
 
@@ -124,7 +116,7 @@ impl System for LifeCycle {
 mod tests {
     use simulator::Tape;
 
-    use crate::sim::{Faults, Scenario};
+    use crate::sim::Scenario;
     use concord_harness::case::{Drawn, Setup};
 
     #[test]
@@ -143,7 +135,7 @@ mod tests {
         assert!(again.diagram.unwrap().outline().contains("is committed, with the members"));
 
         // An explicit fault list disables life-cycle runs.
-        let listed = Scenario { faults: Faults::Listed("crash".to_owned()), ..scenario };
+        let listed = Scenario { faults: "crash".parse().unwrap(), ..scenario };
         assert_eq!(listed.setup(2).unwrap().life_cycle, None);
     }
 }

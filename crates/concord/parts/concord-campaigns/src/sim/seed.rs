@@ -1,10 +1,11 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
 
-use concord_harness::case::{Case, Faults, Setup, nanos};
+use concord_harness::case::{Case, Setup, nanos};
+use concord_harness::faults::Faults;
 use concord_harness::system::SeedRun;
 use concord_models::explore::weaknesses;
 use serde::{Deserialize, Serialize};
-use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
+use simulator::{Fault, FaultPlan, FaultSet, Outage, Tape};
 use simulator_lifecycle::Plan;
 use transport::environment::Choose;
 use transport::internal::with_weakness;
@@ -13,8 +14,11 @@ use super::life_cycle;
 use super::systems::Protocol;
 use crate::error::TestbedError;
 
-/// The random stream of a seed from which its environment options are drawn.
-const ENVIRONMENT_STREAM: u64 = 3;
+/// The random stream of a seed from which the variants of its faults are drawn.
+const VARIANT_STREAM: u64 = 3;
+
+/// The last of this many seeds has an outage. It is never the seed of a life cycle.
+const SEEDS_PER_OUTAGE: u64 = 32;
 
 /// The random stream of a seed from which its life cycle is drawn.
 const LIFE_CYCLE_STREAM: u64 = 101;
@@ -37,7 +41,7 @@ pub struct Scenario {
     pub operations: u64,
     /// The faults to inject.
     pub faults: Faults,
-    /// Whether slow steps are injected.
+    /// Whether every seed has slow steps, regardless of `faults`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slow_steps: bool,
     /// The name of a bug that is injected into every node.
@@ -56,20 +60,7 @@ impl Scenario {
         }
 
         let system = self.protocol.entry();
-        let chaos_ns = nanos(system.chaos);
-        let possible = self.possible_faults();
-        let mut choices = Tape::seeded_stream(seed, 1);
-        let (plan, enabled) = match &self.faults {
-            Faults::Swarm => (FaultPlan::swarm(&mut choices, possible, chaos_ns), possible),
-            Faults::Listed(list) => {
-                let set: FaultSet = list.parse().map_err(TestbedError::new)?;
-                if let Some(fault) = set.iter().find(|&fault| !possible.contains(fault)) {
-                    return Err(TestbedError::at("--faults", self.why_impossible(fault)));
-                }
-                (FaultPlan::uniform(&mut choices, set, chaos_ns), set)
-            }
-        };
-
+        let enabled = self.enabled_faults()?;
         let is_short =
             enabled.is_empty() && !self.slow_steps && self.operations <= SHORT_OPERATIONS_MAX;
         let limits = if is_short {
@@ -79,20 +70,17 @@ impl Scenario {
         };
         let limits = limits.map_err(TestbedError::new)?;
 
-        // Some slow steps deliberately exceed the step limit.
-        let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
-        let mut choices = Tape::seeded_stream(seed, ENVIRONMENT_STREAM);
-        let environment = EnvironmentPlan::swarm(&mut choices, enabled, chaos_ns);
         let life_cycle = (self.has_life_cycles() && Plan::is_due(seed))
             .then(|| Plan::draw(&mut Tape::seeded_stream(seed, LIFE_CYCLE_STREAM)));
+        let mut plan = self.plan(seed, enabled);
+        if life_cycle.is_some() {
+            plan = Plan::supported_faults(plan);
+        }
 
         Ok(Setup {
             life_cycle,
             plan,
             limits,
-            slow_steps: self.slow_steps.then_some(slow),
-            codec: false,
-            environment,
             is_thorough: false,
             stores_log: matches!(self.protocol, Protocol::Raft | Protocol::Redis)
                 && Tape::seeded_stream(seed, STORED_LOG_STREAM).choose(SEEDS_PER_STORED_LOG) == 0,
@@ -128,9 +116,45 @@ impl Scenario {
         self.protocol.entry().situations.iter().copied().chain(life_cycles.into_iter().flatten())
     }
 
-    /// Whether some seeds simulate a life cycle, which has faults and hosts of its own.
+    /// Draws the faults of a seed from those that are `enabled`.
+    fn plan(&self, seed: u64, enabled: FaultSet) -> FaultPlan {
+        let chaos_ns = nanos(self.protocol.entry().chaos);
+        let choices = &mut Tape::seeded_stream(seed, 1);
+        let plan = if self.faults.is_swarm() {
+            FaultPlan::swarm(choices, enabled, chaos_ns)
+        } else {
+            FaultPlan::uniform(choices, enabled, chaos_ns)
+        };
+
+        let choices = &mut Tape::seeded_stream(seed, VARIANT_STREAM);
+        let mut plan = plan.with_random_variants(choices, enabled);
+        if self.slow_steps {
+            plan.slow_step_ns = chaos_ns / 5;
+        }
+
+        // An outage costs as much as several other runs, so few seeds have one.
+        let period = if self.faults.requires(Fault::Outage) { 1 } else { SEEDS_PER_OUTAGE };
+        plan.outage = Outage::nth(seed / period, enabled).filter(|_| seed % period == period - 1);
+        plan
+    }
+
+    /// Whether some seeds simulate a life cycle. That has faults and hosts of its own, but none of
+    /// the variants, which every seed must have if they are named.
     fn has_life_cycles(&self) -> bool {
-        self.protocol == Protocol::Redis && self.faults == Faults::Swarm && self.nodes >= 3
+        self.protocol == Protocol::Redis
+            && self.nodes >= 3
+            && self.faults.allows_own_faults()
+            && !self.faults.set().named().any(Fault::is_variant)
+    }
+
+    /// The faults from which a seed draws. Fails if the list has one that cannot occur.
+    fn enabled_faults(&self) -> Result<FaultSet, TestbedError> {
+        let possible = self.possible_faults();
+        let enabled = self.faults.set_within(possible);
+        match enabled.iter().find(|&fault| !possible.contains(fault)) {
+            Some(fault) => Err(TestbedError::at("--faults", self.why_impossible(fault))),
+            None => Ok(enabled),
+        }
     }
 
     /// The faults that apply to this protocol and cluster size. A single node has no links and no
@@ -162,3 +186,59 @@ const SHORT_OPERATIONS_MAX: u64 = 20;
 
 const LINK_FAULTS: [Fault; 6] =
     [Fault::Loss, Fault::Duplicate, Fault::Reorder, Fault::Delay, Fault::Partition, Fault::OneWay];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn scenario(protocol: Protocol, faults: &str) -> Scenario {
+        Scenario {
+            protocol,
+            nodes: 3,
+            clients: 3,
+            operations: 60,
+            faults: faults.parse().unwrap(),
+            slow_steps: false,
+            weaken: None,
+            fixed: None,
+        }
+    }
+
+    fn seeds_with(fault: Fault, scenario: &Scenario) -> Vec<u64> {
+        let has_fault = |seed: &u64| scenario.setup(*seed).unwrap().plan.enabled().contains(fault);
+        (0..100).filter(has_fault).collect()
+    }
+
+    #[test]
+    fn few_seeds_have_an_outage_unless_it_is_named() {
+        let seeds = |faults| seeds_with(Fault::Outage, &scenario(Protocol::Redis, faults));
+        for faults in ["all", "all,-loss", "crash"] {
+            assert_eq!(seeds(faults), [31, 63, 95], "{faults}");
+        }
+        assert_eq!(seeds("all,outage").len(), 100);
+        assert!(seeds("all,-outage").is_empty() && seeds("loss").is_empty());
+    }
+
+    #[test]
+    fn removal_leaves_a_swarm_of_the_other_faults() {
+        let scenario = scenario(Protocol::Paxos, "all,-duplicate");
+        for fault in [Fault::Duplicate, Fault::LateDuplicate] {
+            assert!(seeds_with(fault, &scenario).is_empty(), "{fault}");
+        }
+        for fault in [Fault::Crash, Fault::LostDisk] {
+            assert!((30..70).contains(&seeds_with(fault, &scenario).len()), "{fault}");
+        }
+    }
+
+    #[test]
+    fn outage_outlasts_a_minute_in_every_protocol() {
+        for protocol in Protocol::ALL {
+            let scenario = scenario(protocol, "outage");
+            let run = scenario.run(&scenario.setup(0).unwrap(), Tape::seeded(0)).unwrap();
+            let (name, outcome) = (protocol.name(), run.outcome);
+            assert!(outcome.holds(), "{name}: {:?}", outcome.violation);
+            assert_eq!(outcome.faults.get(Fault::Outage), 1, "{name}");
+            assert!(outcome.virtual_ns > 70_000_000_000, "{name}");
+        }
+    }
+}

@@ -2,7 +2,7 @@
 //! clients, and normal limits.
 
 use concord_harness::case::Setup;
-use simulator::{EnvironmentPlan, Minimized, Minimizer, Tape};
+use simulator::{Fault, Minimized, Minimizer, Tape};
 
 use super::seed::Scenario;
 use crate::error::TestbedError;
@@ -47,7 +47,11 @@ impl Case {
             Ok(outcome)
         };
         let mut minimizer = Minimizer::new(run).thorough(|case| case.setup.is_thorough = true);
-        for fault in self.setup.plan.enabled().iter() {
+
+        // An outage comes first, because it makes every other attempt expensive.
+        let mut faults = Vec::from_iter(self.setup.plan.enabled().iter());
+        faults.sort_by_key(|&fault| fault != Fault::Outage);
+        for fault in faults {
             minimizer = minimizer.reduction(move |case| {
                 case.with_setup(|setup| setup.plan = setup.plan.clone().without(fault))
             });
@@ -85,9 +89,7 @@ fn with_size_reductions(mut minimizer: CaseMinimizer) -> CaseMinimizer {
         let plain = (case.scenario.protocol.entry().plain_limits)().ok()?;
         case.with_setup(|setup| setup.limits = plain)
     });
-    for turn_off in EnvironmentPlan::SIMPLIFICATIONS {
-        minimizer = minimizer.reduction(|case| case.with_setup(|it| turn_off(&mut it.environment)));
-    }
+    minimizer = minimizer.reduction(|case| case.with_setup(|setup| setup.plan.codec = false));
     for nodes in [2, 3, 4] {
         minimizer = minimizer.reduction(move |case| {
             (nodes < case.scenario.nodes).then(|| case.with_scenario(|it| it.nodes = nodes))

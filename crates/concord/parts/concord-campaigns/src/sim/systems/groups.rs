@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use concord_harness::case::Case;
+use concord_harness::clients::paced;
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
@@ -191,7 +192,7 @@ impl Workload<Node> for Clients {
 
         let pause = Duration::from_nanos(self.pause_ns.saturating_mul(2).max(1));
         let pause = pause.saturating_sub(Duration::from_nanos(cx.choose(self.pause_ns * 2)));
-        cx.set_timer(pause, 0);
+        cx.set_timer(paced(pause, cx), 0);
         let Some(remaining) = self.remaining.checked_sub(1) else {
             return;
         };

@@ -53,9 +53,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use concord_harness::case::Case;
+use concord_harness::faults::Faults;
 use concord_harness::system::{About, SeedRun, System};
 use redis_machine::{Node, NodeConfig};
-use simulator::{Environment, Outcome, Settings};
+use simulator::{Environment, Fault, Outcome, Settings};
 use transport::NodeId;
 use transport::environment::Choose;
 
@@ -92,6 +93,15 @@ impl System for Redis {
         Features::draw(choices)
     }
 
+    fn drop_forbidden_faults(features: &mut Features, faults: &Faults) {
+        features.resumes_in_order = faults.forbids(Fault::UnorderedResume);
+        if faults.forbids(Fault::SlowStep) {
+            // Lock contention and the flood of writes both need a slow leader.
+            features.contest = false;
+            features.window_bytes = None;
+        }
+    }
+
     fn config(
         features: &Features,
         id: NodeId,
@@ -124,7 +134,8 @@ impl System for Redis {
     }
 
     fn verdict(mut outcome: Outcome, _: Clients, replicas: Replicas) -> SeedRun {
-        if outcome.holds() && outcome.faults.iter().all(|(_, count)| count == 0) {
+        // The workload makes steps slow even in a run without faults.
+        if outcome.holds() && outcome.faults.iter().all(|(fault, _)| fault.is_variant()) {
             outcome.violation = replicas.needless_unknown();
         }
         let (tally, situations) = replicas.finish();

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use clocks::HlcStamp;
 use concord_harness::case::Case;
-use concord_harness::clients::any_node;
+use concord_harness::clients::{any_node, paced};
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
@@ -196,7 +196,7 @@ impl Workload<Member> for Clients {
         let longest_ns =
             if cx.choose(2) == 0 { self.pause_ns.saturating_mul(4) } else { 1_000_000 };
         let pause = Duration::from_nanos(cx.choose(longest_ns));
-        cx.set_timer(pause, 0);
+        cx.set_timer(paced(pause, cx), 0);
     }
 
     fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {

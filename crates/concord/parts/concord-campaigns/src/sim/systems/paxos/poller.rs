@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::answers::Answers;
-use concord_harness::clients::{Clients, LoadedClients, SETTLED, any_node};
+use concord_harness::clients::{Clients, LoadedClients, SETTLED, any_node, paced};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Request};
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
@@ -59,7 +59,7 @@ impl PollingClients {
     fn send_query(&mut self, cx: &mut Cx<'_>) {
         let (id, node) = (RequestId(POLLER_ID + self.queries + 1), any_node(cx));
         if !cx.request(node, Request::Learn { id }) {
-            return cx.set_timer(PAUSE, POLLER_ID);
+            return cx.set_timer(paced(PAUSE, cx), POLLER_ID);
         }
         self.queries += 1;
         self.decided = self.checker.borrow().decided().copied();
@@ -85,7 +85,7 @@ impl PollingClients {
                 return Err(Violation::new("answers", detail));
             }
         }
-        cx.set_timer(PAUSE, POLLER_ID);
+        cx.set_timer(paced(PAUSE, cx), POLLER_ID);
         Ok(())
     }
 }
@@ -121,7 +121,7 @@ impl Workload<Paxos<u64>> for PollingClients {
         let was_pending = self.pending.none_open().is_err();
         self.pending.crashed(node);
         if was_pending && self.pending.none_open().is_ok() {
-            cx.set_timer(PAUSE, POLLER_ID);
+            cx.set_timer(paced(PAUSE, cx), POLLER_ID);
         }
         self.clients.on_crash(node, cx);
     }

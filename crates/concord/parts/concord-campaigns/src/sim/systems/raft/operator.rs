@@ -130,7 +130,7 @@ impl Operator {
     /// Schedules the next regular action.
     pub(super) fn schedule_next(&self, cx: &mut Cx<'_>) {
         let pause = self.plan.pause(cx);
-        cx.set_timer(pause, REGULAR);
+        cx.set_timer(cx.pace(pause), REGULAR);
     }
 
     /// Sometimes schedules an additional action, to overlap with the event that just occurred.

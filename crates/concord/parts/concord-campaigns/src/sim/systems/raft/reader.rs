@@ -79,7 +79,7 @@ impl Reader {
     /// Schedules the next inspection of the nodes.
     pub(super) fn schedule_next(&self, cx: &mut Cx<'_>) {
         if self.events_per_read > 0 && !cx.is_healed() {
-            cx.set_timer(INTERVAL, self.base_id);
+            cx.set_timer(cx.pace(INTERVAL), self.base_id);
         }
     }
 

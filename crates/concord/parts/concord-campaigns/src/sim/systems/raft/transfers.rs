@@ -133,7 +133,7 @@ mod tests {
                 nodes: 5 - (seed % 3) as u32,
                 clients: 5,
                 operations: 200,
-                faults: Faults::Swarm,
+                faults: Faults::all(),
                 slow_steps: seed % 7 == 6,
                 weaken: None,
                 fixed: None,

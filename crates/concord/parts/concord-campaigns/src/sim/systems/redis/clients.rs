@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::{Case, nanos};
-use concord_harness::clients::any_node;
+use concord_harness::clients::{any_node, paced};
 use concord_harness::system::System;
 use raft_core::Index;
 use redis_machine::{Event, Node, Request};
@@ -345,6 +345,7 @@ impl Clients {
 
         let chaos_ns = nanos(self.case.phase(Redis::CHAOS));
         let pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
+        let pause_ns = nanos(paced(Duration::from_nanos(pause_ns), cx));
         let pause = self.skip_quiet_period(pause_ns, cx);
         if self.features.expiry && nanos(pause) > pause_ns {
             // A lease matters most while no write advances log time.
@@ -360,8 +361,8 @@ impl Clients {
     /// Reads the revision of a key, which every write changes.
     fn poll(&self, cx: &mut Cx<'_>) {
         self.send(Kind::Read, vec![call(&["OBJECT", "REVISION", self.generator.key(cx)])], cx);
-        let pause_ns = 1_000 * (1 + cx.choose(POLL_US_MAX));
-        Timer::Poll.set(self.skip_quiet_period(pause_ns, cx), cx);
+        let pause = Duration::from_micros(1 + cx.choose(POLL_US_MAX));
+        Timer::Poll.set(self.skip_quiet_period(nanos(paced(pause, cx)), cx), cx);
     }
 
     /// Reads the TTL of the next key to expire, and polls it around its deadline, like a client
@@ -555,7 +556,7 @@ impl Clients {
         if self.is_quiet(cx.now()) {
             pause = pause.max(Duration::from_millis(cx.choose(QUIET_ACTION_MS_MAX)));
         }
-        Timer::Operator.set(pause, cx);
+        Timer::Operator.set(cx.pace(pause), cx);
     }
 
     fn handle_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) -> Result<(), Violation> {

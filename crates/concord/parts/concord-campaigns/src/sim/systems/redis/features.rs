@@ -93,12 +93,14 @@ pub(crate) struct Features {
     pub(super) long_pauses: bool,
     /// Each step applies at most one entry.
     pub(super) always_yields: bool,
-    /// Messages and records pass through the runtime's codec. The environment can also enable it.
+    /// Messages and records pass through the runtime's codec. The fault plan can also enable it.
     pub(super) codec: bool,
     /// Nodes compare their digests on request, and at this interval unless it is zero.
     pub(super) comparison_ms: Option<u64>,
     /// The window of admission control. With one, the run ends with a flood of writes.
     pub(super) window_bytes: Option<usize>,
+    /// Nodes resume in a random order only if the fault plan says so, instead of in every run.
+    pub(super) resumes_in_order: bool,
     /// This and the following environment options are set only by replay files of earlier releases.
     pub(super) slow_steps: bool,
     pub(super) late_duplicates: bool,
@@ -224,7 +226,7 @@ impl Features {
 
     pub(super) fn environment(&self, settings: &mut Settings) -> Environment<Node> {
         let quiet_ns = nanos(Duration::from_secs(self.quiet_s));
-        settings.chaos_ns = settings.chaos_ns.saturating_add(quiet_ns);
+        settings.plan.chaos_ns = settings.plan.chaos_ns.saturating_add(quiet_ns);
         settings.progress_ns = settings.progress_ns.saturating_mul(4);
         if let Some(pauses) = settings.plan.pause.as_mut().filter(|_| self.long_pauses) {
             pauses.length_ns = pauses.length_ns.max(nanos(LONG_PAUSE));
@@ -236,10 +238,13 @@ impl Features {
         }
 
         let mut events = RaftEvents::default();
-        let mut environment = Environment::new().slow_steps(steps).unordered_resume();
+        let mut environment = Environment::new().slow_steps(steps);
         environment = environment.triggers(move |node: &Node, effects| {
             events.detect(node.raft(), sent(effects).filter_map(raft_message))
         });
+        if !self.resumes_in_order {
+            environment = environment.unordered_resume();
+        }
         if self.always_yields {
             environment = environment.always_yield();
         }

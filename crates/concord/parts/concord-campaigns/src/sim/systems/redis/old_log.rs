@@ -153,7 +153,7 @@ mod tests {
                 nodes: [1, 3][version as usize % 2],
                 clients: 2,
                 operations: 20,
-                faults: Faults::Swarm,
+                faults: Faults::all(),
                 slow_steps: false,
                 weaken: None,
                 fixed: None,

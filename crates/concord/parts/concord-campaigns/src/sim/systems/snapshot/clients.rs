@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use concord_harness::answers::Answers;
 use concord_harness::case::Case;
-use concord_harness::clients::any_node;
+use concord_harness::clients::{any_node, paced};
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
@@ -316,7 +316,7 @@ impl Workload<Node> for Clients {
         }
 
         let pause_ns = cx.choose(self.pause_ns.saturating_mul(2));
-        cx.set_timer(Duration::from_nanos(pause_ns), timer);
+        cx.set_timer(paced(Duration::from_nanos(pause_ns), cx), timer);
     }
 
     fn on_crash(&mut self, node: NodeId, _: &mut WorkloadContext<'_, Node>) {

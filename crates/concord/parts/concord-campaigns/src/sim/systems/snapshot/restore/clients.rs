@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::{Case, nanos};
-use concord_harness::clients::any_node;
+use concord_harness::clients::{any_node, paced};
 use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
 use transport::NodeId;
@@ -84,7 +84,7 @@ impl Workload<Node> for Clients {
         if !cx.is_healed() && self.begun < self.operations {
             self.request(any_node(cx), cx);
             let pause_ns = cx.choose(2 * self.pause_ns);
-            cx.set_timer(Duration::from_nanos(pause_ns), timer);
+            cx.set_timer(paced(Duration::from_nanos(pause_ns), cx), timer);
         }
     }
 
