@@ -45,11 +45,11 @@ fn simulate(Args { seeds, report, mistakes }: Args) -> Result<ExitCode, Box<dyn 
     let configs = [0, 1, 2].map(|id| Config { id: NodeId(id), nodes: 3, mistakes });
     eprintln!("simulating up to {seeds} seeds ...");
 
-    let test = Campaign::<Node>::new(&configs)
-        .compare_replicas(|node| node.counter.clone())
-        .test(&COUNTER, generate, |response| Some(response.outcome))
-        .require_responses()
-        .probe_each_node();
+    let test = Campaign::<Node>::new(&configs).compare_replicas(|node| node.counter.clone()).test(
+        &COUNTER,
+        generate,
+        |response| Some(response.outcome),
+    );
     let report = test.simulate(0..seeds)?;
     println!("{report}");
 

@@ -7,12 +7,12 @@ use std::time::Duration;
 use raft_core::Term;
 use replica::{Config, Event, EventOf, Routed};
 use simulator::{
-    Campaign, Cluster, Environment, Observer, Settings, SlowSteps, Tape, Trial, Violation,
-    Workload, WorkloadContext,
+    Campaign, Cluster, Environment, Observer, Settings, SlowSteps, Tape, Violation, Workload,
+    WorkloadContext,
 };
 use transport::{FinalEvent, NodeId, Time};
 
-use crate::environments::{random_request, specification};
+use crate::environments::simulate;
 use crate::queue::{IDS, Op, Queue, config};
 use crate::requests::request;
 
@@ -230,11 +230,8 @@ fn queue_is_linearizable_with_slow_steps() {
     let second = Duration::from_secs(1);
     let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
     let config = |id| config(id).snapshots(10, 1 << 20);
-    let trial = Trial { operations: 20, ..Trial::default() };
-    let report = Campaign::<Node>::new(&IDS.map(config))
-        .trial(trial)
-        .environment(Environment::new().slow_steps(slow))
-        .simulate(&specification(), random_request, Event::outcome, 0..24)
-        .unwrap();
+    let configs = IDS.map(config);
+    let campaign = Campaign::<Node>::new(&configs).environment(Environment::new().slow_steps(slow));
+    let report = simulate(campaign, 0..24);
     assert!(report.holds() && report.operations > 200, "{report}");
 }
