@@ -50,6 +50,9 @@ use view::Candidate;
 /// The first seed runs again this much later, to expose a state that depends on the system clock.
 const RERUN_DELAY: Duration = Duration::from_millis(1_050);
 
+const TWO_RUNS: &str = "the seed gave two different runs, so a failure would not reproduce. \
+    Draw commands from `Random` and the replies alone, and do not iterate over a `HashMap` to select one";
+
 /// Draws a command, given the latest commands and their replies.
 type Generator<'a, S> = &'a dyn Fn(&mut Random<'_>, &[Completed<S>]) -> <S as Replicated>::Command;
 type Completed<S> = (<S as Replicated>::Command, <S as Replicated>::Reply);
@@ -84,17 +87,18 @@ impl<D: Inspect<Reply: Debug + PartialEq>> Simulated for OnDisk<D> {
 /// commands of the clients.
 ///
 /// The runs have crashes, partitions, lost and repeated messages, slow disks, clock faults,
-/// retries, snapshots, leadership transfers, membership changes, lost disks and sustained load. It
-/// checks linearizability, and for most seeds it compares the replicas and restores a snapshot
-/// after every entry. [`Simulation`] adds upgrades and commands that depend on replies, and the
-/// [guide](crate::docs::testing) has an example.
+/// outages of over a minute, retries, snapshots, leadership transfers, membership changes, lost disks
+/// and sustained load. It checks linearizability and liveness, and for most seeds it compares the
+/// replicas and restores a snapshot after every entry. [`Simulation`] adds upgrades and commands that
+/// depend on replies, and the [guide](crate::docs::testing) has an example.
 ///
 /// A state on disk runs on real files in a temporary directory. Its commits fail at random, and a
 /// crash may return it to its last durable commit.
 ///
 /// # Errors
 ///
-/// The first violation, with its seed and cause.
+/// The first violation, with its seed and cause. Its rule is `inconclusive` if the seeds have left
+/// something untested.
 pub fn simulate<S: Simulated>(
     seeds: u64,
     command: impl Fn(&mut Random<'_>) -> S::Command,
@@ -176,7 +180,8 @@ impl<S: Simulated> Simulation<S> {
         self
     }
 
-    /// Sets [`Config::timeout`](crate::Config::timeout). By default it is 120 ms to 3 s.
+    /// Sets [`Config::timeout`](crate::Config::timeout), to at most two minutes. By default it is
+    /// 120 ms to 3 s.
     pub const fn timeout(mut self, timeout: Duration) -> Self {
         self.options.timeout = Some(timeout);
         self
@@ -190,6 +195,7 @@ impl<S: Simulated> Simulation<S> {
     }
 
     /// Sets for how long a run has faults or load, in virtual time. By default it is 2 to 6 s.
+    /// In some seeds, an outage adds up to 70 s.
     pub const fn duration(mut self, duration: Duration) -> Self {
         self.options.duration = Some(duration);
         self
@@ -225,7 +231,7 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation::new(first_seed, "inconclusive", "there is no seed to run"));
         }
 
-        let Run { mut report, views, trace_hash } = self.run_seed(first_seed, &command)?;
+        let Run { mut report, views, fingerprint } = self.run_seed(first_seed, &command)?;
         let rerun_at = Instant::now() + RERUN_DELAY;
         for seed in seeds.clone().skip(1) {
             report.add(&self.run_seed(seed, &command)?.report);
@@ -233,9 +239,7 @@ impl<S: Simulated> Simulation<S> {
 
         thread::sleep(rerun_at.saturating_duration_since(Instant::now()));
         let again = self.run_seed(first_seed, &command)?;
-        if again.trace_hash != trace_hash {
-            report.nondeterministic_seed = Some(first_seed);
-        }
+        let is_reproducible = again.fingerprint == fingerprint;
         let again = again.views;
         let pairs = views.iter().filter_map(|(index, one)| Some((index, one, again.get(index)?)));
         if let Some((index, one, other)) = pairs.into_iter().find(|(_, one, other)| one != other) {
@@ -253,12 +257,11 @@ impl<S: Simulated> Simulation<S> {
         }
 
         // Missing coverage must not hide the violation of a seed that is replayed alone.
-        if report.writes == 0 {
-            return Err(Violation::new(first_seed, "inconclusive", "no write was applied"));
+        if !is_reproducible {
+            return Err(Violation::new(first_seed, "inconclusive", TWO_RUNS));
         }
-        if report.has_set_timer && report.timers_fired == 0 {
-            let why = "`next_timer` returned a time, but `on_timer` never ran in any seed";
-            return Err(Violation::new(first_seed, "inconclusive", why));
+        if let Some(doubt) = report.doubt() {
+            return Err(Violation::new(first_seed, "inconclusive", doubt));
         }
         Ok(report)
     }

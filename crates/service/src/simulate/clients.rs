@@ -1,6 +1,14 @@
 //! Simulated clients: request generation, and the record of recent replies.
+//!
+//! Once each client has had a success after healing, the simulator draws further requests, as probes
+//! for its checks `stall` and `stuck-node`. It sends only some of them, and draws several from the
+//! same choices. So the write of a probe is rejected when it is applied: the user's service would
+//! otherwise see commands that are outside the history, and a random ID twice.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::Write;
 use std::sync::Arc;
 
 use serde::de::IgnoredAny;
@@ -10,9 +18,9 @@ use transport::{Bytes, RequestId, RequestOutcome};
 use super::overload::Stability;
 use super::variants::Variants;
 use super::view::Candidate;
-use super::{Generator, Random, Report, Simulated};
+use super::{Generator, Random, Report, Simulated, probes};
 use crate::Error;
-use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
+use crate::codec::{self, COMMAND_DEPTH_MAX, Digester, STATE_DEPTH_MAX};
 use crate::server::{Event, Operation, Query, Request};
 
 /// The number of recent replies passed to the command generator.
@@ -33,12 +41,15 @@ pub(super) struct Clients<'a, S: Simulated> {
     generator: Generator<'a, S>,
     previous: Option<&'a Candidate<S::Contents>>,
     has_retries: bool,
+    /// The number of clients that have yet to succeed after healing. The operator counts it down.
+    unfinished: &'a Cell<u32>,
     read: Query,
     /// The encoded commands that have no reply yet.
     open: BTreeMap<RequestId, Bytes>,
     replies: Vec<(S::Command, S::Reply)>,
     command_variants: Variants,
     reply_variants: Variants,
+    fingerprint: DefaultHasher,
     pub(super) stability: Stability,
     pub(super) report: Report,
     pub(super) defect: Option<ServiceDefect>,
@@ -50,6 +61,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
         generator: Generator<'a, S>,
         builds: &[&'a Candidate<S::Contents>],
         has_retries: bool,
+        unfinished: &'a Cell<u32>,
     ) -> Self {
         let command_variants = Variants::of::<S::Command>();
         let reply_variants = Variants::of::<S::Reply>();
@@ -58,11 +70,13 @@ impl<'a, S: Simulated> Clients<'a, S> {
             generator,
             previous: builds.get(1).copied(),
             has_retries,
+            unfinished,
             read: count_query(builds),
             open: BTreeMap::new(),
             replies: Vec::new(),
             command_variants,
             reply_variants,
+            fingerprint: DefaultHasher::new(),
             stability: Stability::default(),
             report: Report { commands, replies, ..Report::default() },
             defect: None,
@@ -73,6 +87,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
     pub(super) fn restart(&mut self) {
         self.open.clear();
         self.replies.clear();
+        self.fingerprint = DefaultHasher::new();
         self.stability = Stability::default();
     }
 
@@ -110,6 +125,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
             return Some(RequestOutcome::Unknown);
         };
 
+        (id, count).hash(&mut self.fingerprint);
         self.report.writes = self.report.writes.max(count);
         if let Some(command) = self.open.remove(&id)
             && let Ok(command) = codec::decode_lenient(&command, COMMAND_DEPTH_MAX)
@@ -118,6 +134,12 @@ impl<'a, S: Simulated> Clients<'a, S> {
             self.remember(command, reply);
         }
         Some(RequestOutcome::Done(count))
+    }
+
+    /// A hash of the commands, and of the order of the successes. Unlike the simulator's trace hash,
+    /// it does not depend on the order in which a `HashMap` is encoded.
+    pub(super) fn fingerprint(&self) -> u64 {
+        self.fingerprint.finish()
     }
 
     fn remember(&mut self, command: S::Command, reply: S::Reply) {
@@ -135,6 +157,10 @@ impl<'a, S: Simulated> Clients<'a, S> {
         id: RequestId,
         choices: &mut dyn Choose,
     ) -> Result<Operation, ServiceDefect> {
+        if self.unfinished.get() == 0 {
+            return Ok(probes::rejected_write());
+        }
+
         let key = id.0.to_be_bytes();
         let key = (self.has_retries || choices.choose(3) == 1).then_some(&key[..]);
         let command = (self.generator)(&mut Random(choices), &self.replies);
@@ -152,9 +178,16 @@ impl<'a, S: Simulated> Clients<'a, S> {
             }
         }
 
+        (id, write.command().and_then(digest)).hash(&mut self.fingerprint);
         self.open.extend(write.command().map(|command| (id, command.into())));
         Ok(write)
     }
+}
+
+fn digest(encoded: &[u8]) -> Option<u64> {
+    let mut digester = Digester::default();
+    digester.write_all(encoded).ok()?;
+    digester.finish()
 }
 
 /// Builds a query that returns the command count on a node running any of `builds`.

@@ -2,7 +2,7 @@
 //!
 //! | phase | the operator | ends |
 //! |---|---|---|
-//! | faults | acts at random | with the faults |
+//! | faults | acts at random, and ever more rarely in an outage | with the faults |
 //! | load | changes nothing, and sends reads and writes | when the check of `progress` has passed |
 //! | repair | completes the membership changes and the upgrade | when they are in force |
 //! | probes | sends each member a read and a write | when all have succeeded |
@@ -11,7 +11,7 @@
 //! The operator also watches for nodes that halt. A halt is legitimate after an injected disk
 //! error, or if an old build started too late to prevent the activation of a new version.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use simulator::{OPERATOR_TIMER, Violation, Workload, WorkloadContext};
@@ -45,6 +45,9 @@ pub(super) type Cx<'a> = WorkloadContext<'a, Server>;
 pub(super) struct Operator<'a> {
     scenario: Scenario<'a>,
     report: &'a RefCell<Report>,
+    /// The number of clients that have yet to succeed after healing. A late response may count too,
+    /// so it can reach zero early.
+    unfinished_clients: &'a Cell<u32>,
     nodes: Vec<NodeState>,
     /// The remaining membership changes, in reverse order.
     changes: Vec<Operation>,
@@ -77,12 +80,19 @@ struct NodeState {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(scenario: Scenario<'a>, timers: Query, report: &'a RefCell<Report>) -> Self {
+    pub(super) fn new(
+        scenario: Scenario<'a>,
+        timers: Query,
+        report: &'a RefCell<Report>,
+        unfinished_clients: &'a Cell<u32>,
+    ) -> Self {
+        unfinished_clients.set(scenario.clients);
         let has_load = scenario.profile == Profile::Load;
         let node = NodeState { is_old: scenario.previous.is_some(), ..NodeState::default() };
         Self {
             scenario,
             report,
+            unfinished_clients,
             nodes: vec![node; scenario.nodes() as usize],
             changes: Vec::new(),
             open: None,
@@ -306,7 +316,7 @@ impl Workload<Server> for Operator<'_> {
         }
 
         let pause = Duration::from_millis(1 + cx.choose(500));
-        cx.set_timer(pause, OPERATOR_TIMER);
+        cx.set_timer(cx.pace(pause), OPERATOR_TIMER);
     }
 
     fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
@@ -315,6 +325,10 @@ impl Workload<Server> for Operator<'_> {
             && let Err(violation) = controls.check(node, !state.is_old, &event)
         {
             cx.violate(violation);
+        }
+
+        if cx.is_healed() && matches!(event, Event::Ended(id, Ok(_)) if id.0 < OPERATOR_TIMER) {
+            self.unfinished_clients.set(self.unfinished_clients.get().saturating_sub(1));
         }
 
         match event {

@@ -1,6 +1,7 @@
-//! The last check of a run: after the operator's last change, every member serves reads and writes.
+//! Member probes: after the operator's last change, every member serves reads and writes.
 //!
-//! Clients cannot show this, because they move on to the next node after a timeout.
+//! Clients cannot show this, because they move on to the next node after a timeout. The simulator's
+//! check `stuck-node` cannot either, because it accepts a rejection.
 
 use std::time::Duration;
 

@@ -4,6 +4,8 @@
 //!
 //! - `linearizability`, `progress`: a write was lost or applied twice, a read was stale, or the
 //!   cluster did not recover under load.
+//! - `stall`, `stuck-node`, `unanswered`: after the faults, a kind of request never completes, a node
+//!   neither serves nor rejects it, or a request gets no response.
 //! - `contradiction`, `contract`: a request had two different outcomes, or a node kept time from
 //!   advancing.
 //! - `overload`: a write ended as unknown in a healthy cluster that kept its leader.
@@ -59,25 +61,31 @@ pub struct Report {
     /// The replies by variant, under names such as `Ok(None)` or `Err(Expired)`.
     pub replies: BTreeMap<String, u64>,
     pub(super) has_set_timer: bool,
-    /// The faults and the notes of the main runs.
+    /// The faults, doubts and notes of the main runs.
     pub(super) campaigns: SimulationReport,
-    pub(super) nondeterministic_seed: Option<u64>,
 }
 
 impl Report {
-    /// Findings that are not violations, such as a fault that was never injected, or a seed that
-    /// gave two different runs. The printed report ends with them.
+    /// Findings that do not change the verdict, such as a fault that was never injected. The printed
+    /// report ends with them.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        let nondeterminism = self.nondeterministic_seed.map(|seed| {
-            format!(
-                "seed {seed} gave two different runs, so a failure may not reproduce. Usual causes \
-                 of nondeterminism: a `HashMap` or `HashSet` in the state, a command or a reply, \
-                 and commands that are not drawn from `Random` alone"
-            )
-        });
+        self.campaigns.notes()
+    }
 
-        nondeterminism.into_iter().chain(self.campaigns.notes()).collect()
+    /// What the seeds together have not tested, if anything.
+    pub(super) fn doubt(&self) -> Option<String> {
+        if self.writes == 0 {
+            return Some("no write was applied".to_owned());
+        }
+        if self.has_set_timer && self.timers_fired == 0 {
+            let doubt = "`next_timer` returned a time, but `on_timer` never ran in any seed";
+            return Some(doubt.to_owned());
+        }
+
+        // Any further sentence is advice for the users of `simulator`.
+        let doubt = self.campaigns.doubts().into_iter().next()?;
+        doubt.split(". ").next().map(str::to_owned)
     }
 
     pub(super) fn add(&mut self, other: &Self) {

@@ -19,7 +19,8 @@
 //! In an ordinary run, 2 to 5 clients send up to 50 requests a second, for 2 to 6 s. It has a
 //! random subset of crashes, partitions, lost, repeated and delayed messages, slow steps, slow and
 //! failing disks, and clock faults. Some runs with faults use the write-ahead log of `runtime`, on
-//! a simulated disk. A run with load has 16 or 24 clients, for 3 s.
+//! a simulated disk. Four of 17 seeds also have a `simulator::Outage`, and one of those lasts 70 s.
+//! A run with load has 16 or 24 clients, for 3 s, and no random faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +45,10 @@ const LATENCY_MAX: Duration = Duration::from_millis(20);
 
 /// The timeout as a multiple of that latency. A request at a follower takes four latencies.
 const LATENCIES_PER_TIMEOUT: u32 = 6;
+
+/// A node that has not learned of its removal responds only at the timeout, and the simulator's
+/// liveness checks wait for about four minutes.
+const TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(300);
 
@@ -85,14 +90,14 @@ pub(super) struct Scenario<'a> {
     /// in batches instead, as in production.
     pub(super) compares: bool,
     pub(super) clients: u32,
-    /// The length of the phase with faults or load.
+    /// The length of the phase with faults or load, without an outage.
     duration: Duration,
     /// The random faults. Seed 0 has none, so that it runs many commands, and a simple bug in the
     /// service has a simple timeline.
     faults: FaultSet,
     limits: Limits,
     /// Whether a leader with an on-disk state retains log entries for an unresponsive peer as long
-    /// as in production. That is longer than the run, so few peers need a snapshot if this is set.
+    /// as in production. Only an outage is longer, so few peers need a snapshot if this is set.
     waits_for_silent_peers: bool,
     /// Whether the records also pass through the write-ahead log of `runtime`.
     pub(super) stores_log: bool,
@@ -132,11 +137,11 @@ impl<'a> Scenario<'a> {
         };
         let duration = options.duration.unwrap_or(Duration::from_secs(duration_s));
 
-        let timeout = options.timeout.unwrap_or(timeout);
+        let timeout = options.timeout.unwrap_or(timeout).min(TIMEOUT_MAX);
         let mut limits =
             Limits { timeout, snapshot_entries: SNAPSHOT_ENTRIES, ..Limits::default() };
         if has_retries {
-            // A key that a client repeats must outlast the run.
+            // A key that a client repeats must outlast the run. The default covers an outage.
             limits.key_window = limits.key_window.saturating_add(duration);
         } else {
             limits.key_window = Duration::from_millis(500);

@@ -1,6 +1,6 @@
 //! Runs the simulation for one seed: its clients, its operator, and the replica comparison.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,8 @@ pub(super) struct Run<S: Simulated> {
     pub(super) report: Report,
     /// The first replica state that was observed at each log index.
     pub(super) views: BTreeMap<u64, View<S>>,
-    pub(super) trace_hash: u64,
+    /// See [`Clients::fingerprint`].
+    pub(super) fingerprint: u64,
 }
 
 impl<S: Simulated> Simulation<S> {
@@ -71,7 +72,9 @@ impl<S: Simulated> Simulation<S> {
 
         let report =
             RefCell::new(Report { restores: backup.is_some().into(), ..Report::default() });
-        let clients = RefCell::new(Clients::<S>::new(generator, &builds, scenario.has_retries));
+        let unfinished = Cell::new(scenario.clients);
+        let clients = Clients::<S>::new(generator, &builds, scenario.has_retries, &unfinished);
+        let clients = RefCell::new(clients);
         let comparison = RefCell::new(Comparison::<S>::new(scenario, &builds));
         let timers = timers_query(&builds);
         let states = RefCell::new(BTreeMap::new());
@@ -81,7 +84,7 @@ impl<S: Simulated> Simulation<S> {
         });
         let campaign = campaign.operator(|| {
             clients.borrow_mut().restart();
-            Operator::new(scenario, timers.clone(), &report)
+            Operator::new(scenario, timers.clone(), &report, &unfinished)
         });
 
         let counter = Specification::new(0, |count: &mut u64, access: &Access| {
@@ -99,20 +102,19 @@ impl<S: Simulated> Simulation<S> {
                 .compare_replicas(|server| comparison.borrow_mut().replica(server))
                 .compare_unsynced_states()
                 .compare_snapshots(|server, index| comparison.borrow_mut().restored(server, index))
-                .simulate(&counter, next_request, on_event, seeds)
+                .test(&counter, next_request, on_event)
+                .simulate(seeds)
         } else {
-            let result = campaign.simulate(&counter, next_request, on_event, seeds);
-            drop(campaign);
-            result
+            campaign.test(&counter, next_request, on_event).simulate(seeds)
         };
 
         let (clients, comparison) = (clients.into_inner(), comparison.into_inner());
+        let fingerprint = clients.fingerprint();
         let nodes = states.into_inner().into_values().collect();
         if let Some((rule, detail)) = clients.defect.or(comparison.defect) {
             return Err(Violation { nodes, ..Violation::new(seed, rule, detail) });
         }
         let mut result = result.map_err(|error| inconclusive(error.to_string()))?;
-        let trace_hash = result.trace_hash();
         if let Some(failure) = result.failure.take() {
             return Err(Violation::of(*failure, comparison.difference, nodes, result.notes()));
         }
@@ -128,7 +130,7 @@ impl<S: Simulated> Simulation<S> {
         let operations = result.operations;
         let mut report = Report { seeds: 1, operations, campaigns: result, ..report.into_inner() };
         report.add(&clients.report);
-        Ok(Run { report, views: comparison.views, trace_hash })
+        Ok(Run { report, views: comparison.views, fingerprint })
     }
 }
 
@@ -142,9 +144,6 @@ fn campaign<'a>(scenario: &'a Scenario<'_>) -> Campaign<'a, Server> {
         .trial(scenario.trial())
         .timeline_max(evidence::RECORDED_MAX)
         .environment(environment.triggers(triggers::detector()));
-    if scenario.profile != Profile::Load {
-        campaign = campaign.swarm_environment();
-    }
     if let Some(latency) = scenario.latency() {
         campaign = campaign.latency(latency);
     }

@@ -1,7 +1,8 @@
-//! Coverage of `simulate`: distant timers, commands that depend on a reply, and the report of
-//! unused variants.
+//! Coverage of `simulate`: distant timers, commands that depend on a reply, the report of unused
+//! variants, and inconclusive results.
 
-use std::collections::{BTreeMap, HashSet};
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -107,20 +108,62 @@ fn run_parameters_are_configurable() {
 struct Members(HashSet<u64>);
 
 impl Service for Members {
-    type Command = u64;
+    type Command = HashSet<u64>;
     type Reply = ();
 
-    fn apply(&mut self, member: u64, _: Context) {
-        self.0.insert(member);
+    fn apply(&mut self, members: HashSet<u64>, _: Context) {
+        self.0.extend(members);
     }
 }
 
 #[test]
-fn nondeterminism_and_missing_faults_are_noted() {
-    let hashed = simulate::<Members>(1, |random| random.below(100)).unwrap();
-    assert!(hashed.to_string().contains("note: seed 0 gave two different runs"), "{hashed}");
+fn hash_order_in_state_and_commands_passes() {
+    let report = simulate::<Members>(1, |random| (0..8).map(|_| random.below(100)).collect());
+    assert_eq!(report.unwrap().notes(), [""; 0]);
+}
 
-    // With one member, there is only one order.
-    let report = Simulation::<Members>::new().run(1..2, |_| 7).unwrap();
+#[test]
+fn missing_faults_are_noted() {
+    let report = Simulation::<Members>::new().run(1..2, |_| HashSet::from([7])).unwrap();
     assert!(matches!(&report.notes()[..], [note] if note.contains("never injected")), "{report}");
+}
+
+#[test]
+fn seed_with_two_runs_is_inconclusive() {
+    // These commands change no state, so the replicas of both runs are equal.
+    let receipt = Cell::new(0);
+    let ack = |_: &mut Random<'_>| Command::Ack(receipt.replace(receipt.get() + 1));
+    let violation = simulate::<Leases>(1, ack).unwrap_err();
+    assert_eq!(violation.rule, "inconclusive");
+    assert!(violation.detail.contains("two different runs"), "{violation}");
+}
+
+/// A service that asserts that no order is applied twice.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Orders(BTreeSet<u64>);
+
+impl Service for Orders {
+    type Command = u64;
+    type Reply = ();
+
+    fn apply(&mut self, order: u64, _: Context) {
+        assert!(self.0.insert(order), "order {order} is applied twice");
+    }
+}
+
+#[test]
+fn probes_repeat_no_command() {
+    simulate::<Orders>(1, |random| random.below(1 << 40)).unwrap();
+}
+
+#[test]
+fn seed_with_outage_passes_alone() {
+    let report = Simulation::<Leases>::new().run(12..13, take).unwrap();
+    assert!(report.to_string().contains("outage 1"), "{report}");
+}
+
+#[test]
+fn long_timeout_fails_no_liveness_check() {
+    // These seeds remove a node.
+    Simulation::<Leases>::new().timeout(YEAR).run(2..4, take).unwrap();
 }
