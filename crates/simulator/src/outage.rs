@@ -13,10 +13,16 @@
 //!
 //! | part | duration | other faults | clients |
 //! |---|---|---|---|
+//! | in a campaign, until a first operation succeeds | up to 150 s, for a slow first election | as in the wait | as in the wait |
 //! | the *wait* | `length_ns` | no episode begins, because a crash would reset the timers | slow down: see [`WorkloadContext::pace`] |
 //! | the *tail* | a quarter of the chaos phase | as usual | as usual, while the expired timers have their effect |
 //!
-//! The wait postpones the rest of the chaos phase. It is cut short if the end of that is fixed.
+//! Waiting postpones the rest of the chaos phase. If the settings fix its end, the wait takes at most
+//! half of it, and none of the time that the plan needs for its other faults. Without room for a wait,
+//! there is no outage.
+//!
+//! Most outages hit the *busiest* node, which has sent the most messages and successful responses.
+//! That is usually the leader.
 
 use core::ops::Range;
 use core::time::Duration;
@@ -32,10 +38,13 @@ use crate::{Delay, Fault, FaultSet, Settings, Simulated, SimulatorError, Workloa
 const LENGTH_NS: u64 = 70_000_000_000;
 const WAKES_MAX: u64 = 300;
 
+/// The time within which a cluster with timers of 60 s should begin to serve.
+const STARTUP_MAX_NS: u64 = 150_000_000_000;
+
 /// A prime, so that the outages do not coincide with other options that a seed selects.
 const SEEDS_PER_CYCLE: u64 = 17;
 
-/// The faults of consecutive outages. Each pair has the next node as its victim.
+/// The faults of consecutive outages.
 const KINDS: [Fault; 6] = [
     Fault::Partition,
     Fault::Pause,
@@ -52,7 +61,7 @@ const KINDS: [Fault; 6] = [
 /// ```
 /// use simulator::{Fault, FaultPlan, Outage};
 /// let hour_ns = 3_600_000_000_000;
-/// let outage = Outage { fault: Fault::Partition, node: 0, length_ns: hour_ns, wakes_max: None };
+/// let outage = Outage { fault: Fault::Partition, offset: 0, length_ns: hour_ns, wakes_max: None };
 /// assert!(FaultPlan { outage: Some(outage), ..FaultPlan::none() }.check().is_ok());
 /// ```
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -60,8 +69,9 @@ const KINDS: [Fault; 6] = [
 pub struct Outage {
     /// `Partition`, `OneWay`, `Partial`, `Pause` or `Crash`.
     pub fault: Fault,
-    /// The victim, modulo the number of nodes. A partial partition has a random shape instead.
-    pub node: u32,
+    /// The victim, as the distance of its ID from that of the busiest node, modulo the number of
+    /// nodes. A partial partition has a random shape instead.
+    pub offset: u32,
     /// The time for which other faults wait, in nanoseconds. The outage continues afterwards, for a
     /// quarter of the chaos phase.
     pub length_ns: u64,
@@ -97,8 +107,11 @@ impl Outage {
         let (round, slot) = (number / KINDS.len() as u64, (number % KINDS.len() as u64) as usize);
         let mut kinds = KINDS[slot..].iter().chain(&KINDS).chain(&[Fault::Partial]).copied();
         let fault = kinds.find(|kind| faults.contains(*kind) && faults.contains(Fault::Outage))?;
-        let node = (round + slot as u64 / 2) as u32;
-        Some(Self { fault, node, length_ns: LENGTH_NS, wakes_max: None })
+
+        // Every second round hits the busiest node with each kind of fault.
+        let is_busiest = round.is_multiple_of(2) && !matches!(slot, 2 | 4);
+        let offset = if is_busiest { 0 } else { (round + slot as u64 / 2) as u32 };
+        Some(Self { fault, offset, length_ns: LENGTH_NS, wakes_max: None })
     }
 
     pub(crate) fn check(self) -> Result<(), SimulatorError> {
@@ -119,8 +132,10 @@ pub(crate) struct Phase {
     /// Its duration without the wait of an outage.
     pub(crate) ordinary_ns: u64,
     pub(crate) end_ns: u64,
-    /// Whether the settings fix the end.
-    is_fixed: bool,
+    /// The longest wait, if the settings fix the end.
+    room_ns: Option<u64>,
+    /// Whether the outage waits for a first successful operation.
+    pub(crate) awaits_service: bool,
     /// The wait of the outage. Empty until that begins.
     wait_ns: Range<u64>,
 }
@@ -132,13 +147,14 @@ impl Phase {
         let end_ns = if is_fixed { settings.chaos_ns } else { planned_ns };
         let ordinary_ns =
             if settings.plan.outage.is_some() { planned_ns.min(end_ns) } else { end_ns };
-        Self { ordinary_ns, end_ns, is_fixed, wait_ns: 0..0 }
+        let room_ns = is_fixed.then(|| (end_ns - ordinary_ns).min(end_ns / 2));
+        Self { ordinary_ns, end_ns, room_ns, awaits_service: false, wait_ns: 0..0 }
     }
 
     /// The time to which a fault that is due now is postponed, if an outage is waiting.
     pub(crate) fn postponed(&self, now_ns: u64) -> Option<u64> {
         let Range { start, end } = self.wait_ns;
-        self.is_waiting(now_ns).then(|| now_ns + (end - start))
+        self.is_waiting(now_ns).then(|| end + (now_ns - start) % self.ordinary_ns)
     }
 
     pub(crate) fn is_waiting(&self, now_ns: u64) -> bool {
@@ -151,13 +167,20 @@ impl Phase {
 
     /// Begins a wait of at most `length_ns`, and returns its duration.
     fn begin_wait(&mut self, now_ns: u64, mut length_ns: u64) -> u64 {
-        if self.is_fixed {
-            length_ns = length_ns.min(self.end_ns - self.ordinary_ns);
-        } else {
-            self.end_ns += length_ns;
+        match self.room_ns {
+            Some(room_ns) => length_ns = length_ns.min(room_ns),
+            None => self.end_ns += length_ns,
         }
         self.wait_ns = now_ns..now_ns + length_ns;
         length_ns
+    }
+
+    /// Begins or extends the wait for a first success. Returns when to look again.
+    fn await_service(&mut self, now_ns: u64) -> u64 {
+        let start_ns = if self.wait_ns.is_empty() { now_ns } else { self.wait_ns.start };
+        let length_ns = self.begin_wait(now_ns, self.tail_ns().max((now_ns - start_ns) / 4));
+        self.wait_ns.start = start_ns;
+        now_ns + length_ns
     }
 }
 
@@ -200,10 +223,10 @@ impl<P: Simulated> Run<'_, P> {
     /// Draws when the outage begins: late enough for the cluster to have some state, and early
     /// enough for clients to see its consequences. The choice zero means never.
     pub(crate) fn plan_outage(&mut self) {
-        if self.settings.plan.outage.is_none() {
+        let engine = &mut self.sim.engine;
+        if self.settings.plan.outage.is_none() || engine.phase.room_ns == Some(0) {
             return;
         }
-        let engine = &mut self.sim.engine;
         let ordinary_ns = engine.phase.ordinary_ns;
         let choice = engine.tape.draw(ordinary_ns / 3 + 2);
         if choice > 0 {
@@ -217,7 +240,14 @@ impl<P: Simulated> Run<'_, P> {
             return;
         };
         let Outage { fault, mut length_ns, wakes_max, .. } = outage;
-        let node = outage.node % engine.node_count;
+        if engine.phase.awaits_service && engine.now_ns < STARTUP_MAX_NS {
+            let at_ns = engine.phase.await_service(engine.now_ns);
+            return engine.queue.push(at_ns, Event::Outage);
+        }
+
+        let nodes = (0..engine.node_count).rev();
+        let busiest = nodes.max_by_key(|node| engine.activity[*node as usize]).unwrap_or_default();
+        let node = (busiest + outage.offset % engine.node_count) % engine.node_count;
 
         // Wait for a victim that is down or paused.
         let state = &self.sim.nodes[node as usize];
@@ -265,7 +295,8 @@ mod tests {
 
         assert!(full.iter().map(|outage| outage.fault).eq(KINDS));
         let partitions = full.iter().filter(|outage| outage.fault == Fault::Partition);
-        assert!(partitions.map(|outage| outage.node).eq(0..3));
+        assert!(partitions.map(|outage| outage.offset).eq(0..3));
+        assert_eq!(full.iter().filter(|outage| outage.offset == 0).count(), 4);
     }
 
     #[test]

@@ -227,11 +227,15 @@ impl<P: Simulated> Run<'_, P> {
                 self.sim.engine.violate("progress", detail.to_owned());
                 return;
             };
-            if time_ns > deadline_ns && time_ns - deadline_ns > self.sim.engine.grace_ns {
-                let limit = Duration::from_nanos(self.settings.progress_ns);
-                let detail = format!("the workload is not done {limit:?} after the last fault");
-                self.sim.engine.violate("progress", detail);
-                return;
+            if time_ns > deadline_ns {
+                let engine = &mut self.sim.engine;
+                let usual_ns = self.settings.progress_ns;
+                let limit_ns = usual_ns << engine.patience_doublings();
+                if time_ns - deadline_ns > engine.grace_ns.saturating_add(limit_ns - usual_ns) {
+                    let limit = Duration::from_nanos(limit_ns);
+                    let detail = format!("the workload is not done {limit:?} after the last fault");
+                    return engine.violate("progress", detail);
+                }
             }
             self.execute(time_ns, event, &mut budget);
         }

@@ -252,6 +252,10 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) counts: FaultCounts,
     pub(crate) phase: Phase,
     pub(crate) longest: Longest,
+    /// For each node, the number of messages and successful responses that it has sent.
+    pub(crate) activity: Vec<u64>,
+    /// Whether the limits of liveness checks grow with the longest timer.
+    pub(crate) waits_for_timers: bool,
     /// The number of timers that have fired.
     pub(crate) wakes: u64,
     /// The number of delivered messages.
@@ -311,6 +315,7 @@ impl<P: Simulated> Engine<P> {
     pub(crate) fn send(&mut self, from: u32, to: NodeId, message: P::Message) {
         self.mark(Mark::Send, from, to.0);
         message.hash(&mut self.hasher);
+        self.activity[from as usize] += 1;
 
         if to.0 >= self.node_count {
             return self.drop_misaddressed(from, to, &message);
@@ -425,6 +430,13 @@ impl<P: Simulated> Engine<P> {
         });
     }
 
+    /// How often the limits of liveness checks are doubled, so that they exceed twice the longest
+    /// timer. They suffice for timers of two minutes, and grow for those of up to an hour.
+    pub(crate) fn patience_doublings(&self) -> u32 {
+        let periods = self.longest.timer_ns.div_ceil(120_000_000_000).clamp(1, 32);
+        if self.waits_for_timers { periods.next_power_of_two().ilog2() } else { 0 }
+    }
+
     /// Records the length of a pause or partition that ends now.
     pub(crate) fn end_fault(&mut self, began_ns: Option<u64>) {
         let length_ns = began_ns.map_or(0, |began_ns| self.now_ns - began_ns);
@@ -498,6 +510,8 @@ impl<P: Simulated> SimState<P> {
             counts,
             phase: Phase::new(settings),
             longest: Longest::default(),
+            activity: vec![0; settings.nodes as usize],
+            waits_for_timers: false,
             wakes: 0,
             messages: 0,
             timeline: Timeline::new(settings.timeline_max),

@@ -351,6 +351,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
 
     fn on_success(&mut self, index: usize, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         if !cx.is_healed() {
+            cx.sim.engine.phase.awaits_service = false;
+            cx.sim.engine.activity[node.0 as usize] += 1;
             return self.move_on(index, node, cx);
         }
 
@@ -375,7 +377,10 @@ where
     P: Simulated + Process<Event: FinalEvent>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        cx.sim.engine.epilogue = self.description.probes_nodes.then_some(EPILOGUE_TIMER);
+        let engine = &mut cx.sim.engine;
+        engine.epilogue = self.description.probes_nodes.then_some(EPILOGUE_TIMER);
+        engine.phase.awaits_service = !self.clients.is_empty();
+        engine.waits_for_timers = self.options.patience.waits_for_timers;
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));
     }
 
@@ -384,7 +389,7 @@ where
             cx.sim.engine.tape.continue_unrecorded(self.scenario.seed, FAIR_STREAM);
         }
         if timer == GIVE_UP_TIMER {
-            return self.unanswered.give_up();
+            return self.unanswered.on_timer(self.options.patience.limit, cx);
         }
         if timer == EPILOGUE_TIMER {
             return self.probe_nodes(cx);

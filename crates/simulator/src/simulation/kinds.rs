@@ -1,14 +1,15 @@
 //! Kinds of operations, and whether each has ever succeeded.
 //!
-//! Inputs have no common trait but `Debug`, so a kind is read from that form. Its *names* are the
-//! types and variants in it, and `true` and `false`. Numbers, strings and field names are payload.
-//! The kind of an input is its names up to the first one in which a campaign's inputs differ:
+//! Inputs have no common trait but `Debug`, so kinds are read from that form. It is a tree, with a
+//! *name* at some positions: a type, a variant, `true` or `false`. A kind is one of several names
+//! that occur at a position. Whatever is inside a kind is payload, as are numbers and strings.
 //!
 //! | inputs | kinds |
 //! |---|---|
 //! | `Get("a")`, `Put("b", Some(1))`, `Put("c", None)` | `Get`, `Put` |
-//! | `Op { key: 1, action: Read }`, `Op { key: 2, action: Paint(Red) }` | `Op Read`, `Op Paint` |
-//! | `1`, `2` | one kind without a name |
+//! | `Op { key: 1, action: Read }`, `Op { key: 2, action: Paint(Red) }` | `Read`, `Paint` |
+//! | `(Left, Get)`, `(Right, Put(1))` | `Left`, `Right`, `Get`, `Put` |
+//! | `1`, `2` | none |
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
@@ -21,10 +22,19 @@ const PERCENT_MIN: u64 = 1;
 const INPUT_BYTES_MAX: usize = 1_024;
 const EXAMPLE_CHARS_MAX: usize = 80;
 
-/// The kinds, by their names. Each name is followed by a space.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Kinds(BTreeMap<String, Kind>);
+/// The number of names at a position beyond which they are payload, such as hexadecimal digits.
+const NAMES_MAX: usize = 1_024;
 
+/// The index of each field on the way from the root of an input.
+type Position = Vec<u16>;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Kinds {
+    names: BTreeMap<Position, BTreeMap<String, Kind>>,
+    operations: u64,
+}
+
+/// The operations that have one name at one position.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Kind {
     /// The first input.
@@ -37,59 +47,70 @@ pub(super) struct Kind {
 impl Kinds {
     /// Classifies inputs, each with whether it has succeeded or need not.
     pub(super) fn of<I: Debug>(inputs: impl Iterator<Item = (I, bool)>) -> Self {
-        let mut kinds = BTreeMap::<String, Kind>::new();
+        let mut kinds = Self::default();
         let mut text = Prefix(String::new());
-        let mut names = String::new();
         for (input, is_satisfied) in inputs {
             text.0.clear();
             // An error only means that the text is cut.
             let _ = write!(text, "{input:?}");
-            names.clear();
-            push_names(&text.0, &mut names);
 
-            if let Some(kind) = kinds.get_mut(&names) {
-                kind.drawn += 1;
-                kind.is_satisfied |= is_satisfied;
-            } else {
-                let example = text.0.chars().take(EXAMPLE_CHARS_MAX).collect();
-                kinds.insert(names.clone(), Kind { example, drawn: 1, is_satisfied });
-            }
+            kinds.operations += 1;
+            let example = || text.0.chars().take(EXAMPLE_CHARS_MAX).collect();
+            for_each_name(&text.0, |position, name| {
+                kinds.add(position, name, (1, is_satisfied), example);
+            });
         }
-        Self(kinds)
+        kinds
     }
 
-    /// Adds other operations, and drops the names that have turned out to be payload.
     pub(super) fn merge(&mut self, other: &Self) {
-        let own = std::mem::take(&mut self.0);
-        let all = || own.iter().chain(&other.0);
-        let Some((first, _)) = all().next() else {
-            return;
-        };
-        let shared = |names: &str| {
-            let pairs = names.split_terminator(' ').zip(first.split_terminator(' '));
-            pairs.take_while(|(one, other)| one == other).count()
-        };
-        let length = 1 + all().map(|(names, _)| shared(names)).min().unwrap_or_default();
-
-        for (names, kind) in all() {
-            let names = names.split_inclusive(' ').take(length).collect();
-            let sum = self.0.entry(names).or_insert_with(|| Kind { drawn: 0, ..kind.clone() });
-            sum.drawn += kind.drawn;
-            sum.is_satisfied |= kind.is_satisfied;
+        self.operations += other.operations;
+        for (position, names) in &other.names {
+            for (name, kind) in names {
+                self.add(position, name, (kind.drawn, kind.is_satisfied), || kind.example.clone());
+            }
         }
     }
 
     /// The kinds that are not rare, and have neither succeeded nor may block.
     pub(super) fn never_successful(&self) -> impl Iterator<Item = &Kind> {
-        let total: u64 = self.0.values().map(|kind| kind.drawn).sum();
-        let draws_min = DRAWS_MIN.max(total / 100 * PERCENT_MIN);
-        self.0.values().filter(move |kind| !kind.is_satisfied && kind.drawn >= draws_min)
+        let draws_min = DRAWS_MIN.max(self.operations / 100 * PERCENT_MIN);
+        let kinds = self.kinds().map(|(_, kind)| kind);
+        kinds.filter(move |kind| !kind.is_satisfied && kind.drawn >= draws_min)
+    }
+
+    fn kinds(&self) -> impl Iterator<Item = (&String, &Kind)> {
+        let varies = |position: &[u16]| self.names.get(position).is_some_and(|it| it.len() > 1);
+        let is_payload =
+            move |position: &[u16]| (0..position.len()).any(|it| varies(&position[..it]));
+        let positions = self.names.iter().filter(move |(it, _)| varies(it) && !is_payload(it));
+        positions.flat_map(|(_, names)| names)
+    }
+
+    fn add(
+        &mut self,
+        position: &[u16],
+        name: &str,
+        (drawn, is_satisfied): (u64, bool),
+        example: impl FnOnce() -> String,
+    ) {
+        if let Some(kind) = self.names.get_mut(position).and_then(|names| names.get_mut(name)) {
+            kind.drawn += drawn;
+            kind.is_satisfied |= is_satisfied;
+            return;
+        }
+        let names = self.names.entry(position.to_vec()).or_default();
+        if names.len() < NAMES_MAX {
+            names.insert(name.to_owned(), Kind { example: example(), drawn, is_satisfied });
+        }
     }
 }
 
-/// Appends the names in a printed input.
-fn push_names(mut text: &str, names: &mut String) {
+/// Visits the first name at each position of a printed input.
+fn for_each_name(mut text: &str, mut visit: impl FnMut(&[u16], &str)) {
     let is_word = |it: char| it.is_alphanumeric() || it == '_';
+    let mut position = Position::new();
+    let mut is_named = false;
     while let Some(first) = text.chars().next() {
         let length = match first {
             '"' | '\'' => literal_len(text, first),
@@ -97,11 +118,29 @@ fn push_names(mut text: &str, names: &mut String) {
             _ => first.len_utf8(),
         };
         let (token, rest) = text.split_at(length);
-        if first.is_uppercase() || matches!(token, "true" | "false") {
-            names.push_str(token);
-            names.push(' ');
-        }
         text = rest;
+
+        match token {
+            "(" | "[" | "{" => {
+                position.push(0);
+                is_named = false;
+            }
+            "," => {
+                if let Some(field) = position.last_mut() {
+                    *field += 1;
+                    is_named = false;
+                }
+            }
+            ")" | "]" | "}" => {
+                position.pop();
+                is_named = true;
+            }
+            _ if !is_named && (first.is_uppercase() || matches!(token, "true" | "false")) => {
+                visit(&position, token);
+                is_named = true;
+            }
+            _ => {}
+        }
     }
 }
 
@@ -141,18 +180,19 @@ mod tests {
         for input in inputs {
             all.merge(&Kinds::of([(format_args!("{input}"), true)].into_iter()));
         }
-        all.0.into_keys().map(|names| names.trim_end().to_owned()).collect()
+        all.kinds().map(|(name, _)| name.clone()).collect()
     }
 
     #[test]
     fn kinds_ignore_payloads() {
         assert_eq!(kinds(&["Put(A, Some(1))", "Put(B, None)", "Get(A)"]), ["Get", "Put"]);
         assert_eq!(
-            kinds(&[r#"("A\"B", 'C', 0xFF, Read)"#, "(\"D\", Paint(Red))"]),
+            kinds(&[r#"("A\"B", 'C', 0xFF, Read)"#, "(1, 2, 3, Paint(Red))"]),
             ["Paint", "Read"]
         );
         assert_eq!(kinds(&["Op { key: 1, set: true }", "Op { key: 2, set: false }"]).len(), 2);
-        assert_eq!(kinds(&["1", "\"Two\""]), [""]);
+        assert_eq!(kinds(&["1", "\"Two\""]), [""; 0]);
+        assert_eq!(kinds(&["(A, Get)", "(B, Put(Red))"]), ["A", "B", "Get", "Put"]);
     }
 
     #[test]

@@ -13,14 +13,24 @@ pub(super) struct Patience {
     pub(super) stall_pauses: u32,
     /// The same for the probes of a node.
     pub(super) node_pauses: u32,
+    /// Whether all three grow with the longest timer that a node has set.
+    pub(super) waits_for_timers: bool,
 }
 
 impl Patience {
     /// Over four minutes for each check.
-    pub(super) const FULL: Self =
-        Self { limit: Duration::from_secs(256), stall_pauses: 10, node_pauses: 10 };
+    pub(super) const FULL: Self = Self {
+        limit: Duration::from_secs(256),
+        stall_pauses: 10,
+        node_pauses: 10,
+        waits_for_timers: true,
+    };
 
     /// A minute, and 2 s for a node. It may mistake a slow cluster for a stuck one.
-    pub(super) const SHORT: Self =
-        Self { limit: Duration::from_secs(60), stall_pauses: 8, node_pauses: 3 };
+    pub(super) const SHORT: Self = Self {
+        limit: Duration::from_secs(60),
+        stall_pauses: 8,
+        node_pauses: 3,
+        waits_for_timers: false,
+    };
 }

@@ -22,10 +22,13 @@ use super::{Campaign, SimulationReport};
 use crate::run::{Run, run_deferred};
 use crate::state::Longest;
 use crate::trace::Listener;
-use crate::{Fault, Simulated, SimulatorError, Tape};
+use crate::{Fault, Outcome, Simulated, SimulatorError, Tape};
 
 /// A violation this long after healing is reported with the faults, as a liveness failure is.
 const LATE: Duration = Duration::from_secs(3);
+
+/// The determinism check selects among this many runs.
+const SAMPLES_MAX: usize = 1_000;
 
 pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) campaign: &'a Campaign<'a, P, S>,
@@ -36,12 +39,32 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) explains: bool,
 }
 
-/// The passing run that the determinism check repeats.
+/// A passing run, which the determinism check may repeat.
 struct Sample {
-    scenario: Scenario,
-    /// Whether the run is short, and its number of kinds of faults. The highest rank is selected.
-    rank: (bool, usize),
+    seed: u64,
+    fault_kinds: usize,
+    /// The length of its outage, or zero.
+    outage_ns: u64,
+    events: u64,
     hash: u64,
+}
+
+impl Sample {
+    fn of(seed: u64, run: &CheckedRun) -> Self {
+        let Outcome { faults, events, hash, .. } = run.outcome;
+        let has_outage = faults.get(Fault::Outage) > 0;
+        let outage_ns = if has_outage { run.notes.longest.fault_ns } else { 0 };
+        Self { seed, fault_kinds: faults.iter().count(), outage_ns, events, hash }
+    }
+
+    /// Selects the short run with the most kinds of faults, and the longest outage that adds little
+    /// to the campaign. Only an outage reaches the code behind a long timer.
+    fn select(samples: &[Self]) -> impl Iterator<Item = &Self> {
+        let events_max = samples.iter().map(|it| it.events).sum::<u64>() / 8;
+        let ordinary = samples.iter().rev().max_by_key(|it| (it.outage_ns == 0, it.fault_kinds));
+        let outages = samples.iter().filter(|it| it.outage_ns > 0 && it.events <= events_max);
+        ordinary.into_iter().chain(outages.max_by_key(|it| it.outage_ns))
+    }
 }
 
 impl<P, M, S> Runner<'_, P, M, S>
@@ -53,7 +76,7 @@ where
     pub(super) fn simulate(&self, seeds: Range<u64>) -> Result<SimulationReport, SimulatorError> {
         let campaign = self.campaign;
         let mut report = SimulationReport::default();
-        let mut sample: Option<Sample> = None;
+        let mut samples = Vec::new();
         let mut has_compared = false;
         let mut choice_bytes = 0;
 
@@ -68,18 +91,16 @@ where
                 return Ok(report);
             }
 
-            let faults = &run.outcome.faults;
-            let rank = (faults.get(Fault::Outage) == 0, faults.iter().count());
-            if sample.as_ref().is_none_or(|sample| sample.rank < rank) {
-                sample = Some(Sample { scenario, rank, hash: run.outcome.hash });
+            if samples.len() < SAMPLES_MAX {
+                samples.push(Sample::of(seed, &run));
             }
             has_compared |= run.has_compared;
             report.add(seed, run);
         }
 
-        let Some(Sample { scenario, hash, .. }) = sample else {
+        if seeds.is_empty() {
             return Ok(report);
-        };
+        }
         if campaign.comparison.state.is_some() && !has_compared {
             let reason =
                 "no state was compared: no node reported an entry with `Context::applying`";
@@ -87,10 +108,14 @@ where
         }
 
         report.notes.expect_faults(campaign.trial.faults);
-        if (report.seeds > 1 || !campaign.has_callbacks())
-            && self.run(&scenario, Tape::seeded(scenario.seed), None)?.outcome.hash != hash
-        {
-            report.notes.nondeterministic_seed = Some(scenario.seed);
+        if report.seeds == 1 && campaign.has_callbacks() {
+            return Ok(report);
+        }
+        for &Sample { seed, hash, .. } in Sample::select(&samples) {
+            let scenario = Scenario::new(seed, &campaign.trial);
+            if self.run(&scenario, Tape::seeded(seed), None)?.outcome.hash != hash {
+                report.notes.nondeterministic_seed.get_or_insert(seed);
+            }
         }
         Ok(report)
     }

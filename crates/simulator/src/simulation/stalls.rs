@@ -225,7 +225,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
         if !unknown.iter().any(is_stuck) {
             return self.clear_suspect(cx);
         }
-        if number < self.pauses_max {
+        if number < self.pauses_max + cx.sim.engine.patience_doublings() {
             self.round.number = number + 1;
             return cx.set_timer(FIRST_PAUSE * (1 << number), self.timeout_timer() + 1);
         }

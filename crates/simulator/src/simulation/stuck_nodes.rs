@@ -172,7 +172,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
     }
 
     fn on_unknown(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        if self.pauses < self.pauses_max {
+        if self.pauses < self.pauses_max + cx.sim.engine.patience_doublings() {
             self.pause(FIRST_PAUSE * (1 << self.pauses), cx);
             self.pauses += 1;
             return;

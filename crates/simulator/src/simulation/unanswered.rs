@@ -20,7 +20,8 @@ const MARGIN: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct Unanswered {
     requests: Vec<Request>,
-    tracked_until: Time,
+    /// The time of healing, if responses are required.
+    tracked_from: Option<Time>,
     is_waiting: bool,
 }
 
@@ -33,13 +34,13 @@ struct Request {
 impl Unanswered {
     /// Begins to track requests. `limit` is the time limit of `progress`.
     pub(super) fn start<P: Simulated>(&mut self, limit: Duration, cx: &mut WorkloadContext<'_, P>) {
-        self.tracked_until = cx.now() + TRACKED_FOR;
+        self.tracked_from = Some(cx.now());
         self.is_waiting = true;
-        cx.set_timer(limit.saturating_sub(MARGIN), GIVE_UP_TIMER);
+        self.on_timer(limit, cx);
     }
 
     pub(super) fn on_timeout(&mut self, id: RequestId, node: NodeId, input: &str, now: Time) {
-        if now < self.tracked_until {
+        if self.tracked_from.is_some_and(|from| now < from + TRACKED_FOR) {
             self.requests.push(Request { id, node, input: input.to_owned() });
         }
     }
@@ -52,8 +53,17 @@ impl Unanswered {
         self.requests.retain(|request| request.node != node);
     }
 
-    pub(super) const fn give_up(&mut self) {
-        self.is_waiting = false;
+    /// Gives up, unless the limit has yet to pass.
+    pub(super) fn on_timer<P: Simulated>(
+        &mut self,
+        limit: Duration,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
+        let wait = (limit * (1 << cx.sim.engine.patience_doublings())).saturating_sub(MARGIN);
+        match self.tracked_from.map(|from| from + wait).filter(|until| cx.now() < *until) {
+            Some(until) => cx.set_timer(until.since(cx.now()), GIVE_UP_TIMER),
+            None => self.is_waiting = false,
+        }
     }
 
     pub(super) const fn is_done(&self) -> bool {

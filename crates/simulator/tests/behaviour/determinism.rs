@@ -31,7 +31,7 @@ fn golden_seeds_keep_their_hashes() {
         7efcd5513d8591fd
         fde83fddb96bef4c
         7e0ac48937428492
-        64ffd8e3d181ec60
+        45a7ab3548316662
     "#]]
     .assert_eq(&lines.concat());
 

@@ -26,12 +26,25 @@ struct Options {
     times_out: bool,
     /// The time for which the primary keeps requests after a restart.
     recovery: Duration,
+    /// The time before which the primary rejects requests, and the standby has no timeout.
+    startup: Time,
+    /// The number of nodes before the primary.
+    first: u32,
 }
 
 impl Options {
     fn with_timeout(timeout: Duration) -> Self {
         let recovery = Duration::ZERO;
-        Self { heartbeat: timeout / 10, timeout, tick: None, times_out: false, recovery }
+        let startup = Time::ZERO;
+        Self {
+            heartbeat: timeout / 10,
+            timeout,
+            tick: None,
+            times_out: false,
+            recovery,
+            startup,
+            first: 0,
+        }
     }
 
     fn configs<const N: usize>(self) -> [(NodeId, Self); N] {
@@ -40,6 +53,7 @@ impl Options {
 }
 
 struct Node {
+    /// The ID, counted from the primary.
     id: NodeId,
     options: Options,
     is_primary: bool,
@@ -53,11 +67,15 @@ struct Node {
 
 impl Node {
     fn on_time(&mut self, cx: &mut Context<'_, Self>) {
-        let Options { heartbeat, timeout, tick, .. } = self.options;
+        let Options { heartbeat, timeout, tick, first, startup, .. } = self.options;
         if self.id == PRIMARY {
-            cx.send(STANDBY, ());
+            cx.send(NodeId(first + STANDBY.0), ());
             self.timer = Some(cx.now() + heartbeat);
         } else if self.id == STANDBY {
+            if self.since < startup {
+                self.timer = None;
+                return;
+            }
             self.is_primary |= cx.now() >= self.since + timeout;
             let timer = tick.map_or(self.since + timeout, |tick| cx.now() + tick);
             self.timer = (!self.is_primary).then_some(timer);
@@ -65,7 +83,7 @@ impl Node {
     }
 
     fn respond(&mut self, id: RequestId, write: Operation, cx: &mut Context<'_, Self>) {
-        if !self.is_primary {
+        if !self.is_primary || cx.now() < self.options.startup {
             let is_cut_off = cx.now() > self.since + 2 * self.options.heartbeat;
             let is_unknown = self.id == STANDBY && self.options.times_out && is_cut_off;
             return cx.emit(Response(id, if is_unknown { Unknown } else { NotExecuted }));
@@ -111,6 +129,7 @@ impl Recover for Node {
     type Error = Infallible;
 
     fn recover(&(id, options): &Self::Config, log: Vec<Stored<u64>>) -> Result<Self, Infallible> {
+        let id = NodeId(id.0.wrapping_sub(options.first));
         Ok(Self {
             id,
             options,
@@ -207,4 +226,34 @@ fn waiting_for_timers_of_a_minute_is_no_violation() {
     let options = Options::with_timeout(Duration::from_secs(10));
     let report = simulate::<1>(Options { recovery: Duration::from_secs(120), ..options });
     assert!(report.holds(), "{report}");
+}
+
+#[test]
+fn waiting_for_a_longer_timer_is_no_violation() {
+    let options = Options::with_timeout(Duration::from_secs(6_000));
+    let report = simulate::<1>(Options { recovery: Duration::from_secs(500), ..options });
+    assert!(report.holds(), "{report}");
+}
+
+/// The reports of seeds that each have a partition of the busiest node.
+fn partitions<const N: usize>(options: Options) -> [SimulationReport; 4] {
+    let configs = options.configs::<N>();
+    let trial = Trial { faults: "outage".parse().unwrap(), ..Trial::default() };
+    let test = test(Campaign::new(&configs).trial(trial));
+    [0, 12, 24, 36].map(|seed| test.simulate(seed..seed + 1).unwrap())
+}
+
+#[test]
+fn outage_waits_for_a_slow_start() {
+    let startup = Time::ZERO + Duration::from_secs(30);
+    let reports =
+        partitions::<2>(Options { startup, ..Options::with_timeout(Duration::from_secs(10)) });
+    reports.iter().for_each(|report| assert_violates(report, "linearizability", ""));
+}
+
+#[test]
+fn outage_hits_the_busiest_node() {
+    let options = Options { first: 7, ..Options::with_timeout(Duration::from_secs(10)) };
+    let found = partitions::<9>(options).iter().filter(|it| it.failure.is_some()).count();
+    assert!(found >= 3, "{found}");
 }

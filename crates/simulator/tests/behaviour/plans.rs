@@ -42,10 +42,10 @@ fn outage_postpones_other_faults_and_only_a_planned_end() {
     assert_eq!(time_of(&outcome, "all faults healed"), Duration::from_secs(74));
     assert!(outcome.holds() && outcome.faults.get(Fault::Crash) < 20, "{}", outcome.faults);
 
-    for chaos_s in [3, 4, 10] {
+    for (chaos_s, outages) in [(3, 0), (4, 0), (10, 1), (100, 1)] {
         let outcome = run(&Settings { chaos_ns: chaos_s * SECOND, ..settings.clone() }, 1);
         assert_eq!(time_of(&outcome, "all faults healed"), Duration::from_secs(chaos_s));
-        assert_eq!(outcome.faults.get(Fault::Outage), 1);
+        assert_eq!(outcome.faults.get(Fault::Outage), outages);
     }
 }
 
@@ -56,7 +56,7 @@ fn each_variant_is_counted_and_can_be_switched_off() {
         for seed in 0..10 {
             let choices = &mut Tape::seeded_stream(seed, 1);
             let plan = FaultPlan::uniform(choices, list.parse().unwrap(), SECOND);
-            let settings = Settings { plan, chaos_ns: SECOND, ..Settings::new(3) };
+            let settings = Settings { plan, chaos_ns: 2 * SECOND, ..Settings::new(3) };
             counts.merge(&run(&settings, seed).faults);
         }
         counts

@@ -78,7 +78,10 @@ fn duplicate_and_overtaken_messages_are_marked() {
 #[test]
 fn liveness_failure_shows_faults_and_cut() {
     let (report, diagram) = minimized(Mode::StuckAfterRestart, "crash");
-    assert_in_order(&report.to_string(), &["stuck-node", "last success: client 0", "faults: crash 1"]);
+    assert_in_order(
+        &report.to_string(),
+        &["stuck-node", "last success: client 0", "faults: crash 1"],
+    );
 
     let outline = diagram.outline();
     assert_in_order(&outline, &["is new", "n0 crashes", "is recovered", "Done", "trace is cut"]);

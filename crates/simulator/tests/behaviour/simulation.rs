@@ -197,7 +197,7 @@ fn open_is_called_for_every_start() {
     assert!(report.holds(), "{report}");
 
     let opened = opened.into_inner();
-    assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 21, "one seed runs twice");
+    assert_eq!(opened.iter().filter(|restarts| **restarts == 0).count(), 22, "two seeds run twice");
     assert!(opened.contains(&2), "{opened:?}");
     assert!(opened.windows(2).all(|pair| pair[1] == 0 || pair[1] == pair[0] + 1), "{opened:?}");
 }
