@@ -157,6 +157,7 @@ impl<'a, P: Process> Context<'a, P> {
     ///
     /// Choose before sending, in a statement of its own: `cx.send(to, f(cx.choose(n)))` would
     /// borrow the context twice.
+    #[track_caller]
     pub fn choose(&mut self, n: u64) -> u64 {
         self.choices.choose(n)
     }

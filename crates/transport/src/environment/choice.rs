@@ -10,6 +10,8 @@ pub trait Choose {
     /// Returns a number in `0..n`, or 0 if `n` is 0 or 1.
     ///
     /// By convention 0 is the benign choice, which shrinking prefers.
+    // The model checker recognizes a randomized timeout by the location of the call.
+    #[track_caller]
     fn choose(&mut self, n: u64) -> u64;
 }
 
