@@ -1,14 +1,22 @@
 //! Nondeterministic choices: records the choices made in one step, so that the alternatives can be
 //! enumerated.
 
+use core::panic::Location;
+
 use transport::environment::Choose;
+
+/// A call of `choose`: its place in the source code, and the number of alternatives.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct Draw {
+    site: &'static Location<'static>,
+    pub(crate) choices: u64,
+}
 
 /// A source of choices that replays a fixed sequence (the *script*), and then always returns 0.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tape {
     script: Vec<u64>,
-    /// The number of alternatives of each choice made.
-    pub(crate) drawn: Vec<u64>,
+    pub(crate) drawn: Vec<Draw>,
 }
 
 impl Tape {
@@ -36,7 +44,7 @@ impl Choose for Tape {
             return 0;
         }
         let choice = self.script.get(self.drawn.len()).copied().unwrap_or(0);
-        self.drawn.push(n);
+        self.drawn.push(Draw { site: Location::caller(), choices: n });
         choice.min(n - 1)
     }
 }

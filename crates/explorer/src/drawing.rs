@@ -115,10 +115,13 @@ where
             return (Finding::Violated, format!("invariant broken after {steps} steps: {rule}"));
         }
         let states = self.counts.states;
+        let budgets = &self.budgets;
         match self.stop_reason {
             _ if self.holds() => (
                 Finding::Holds,
-                format!("every rule holds in all {states} states, and this trace is one sample"),
+                format!(
+                    "every rule holds in all {states} states ({budgets}), and this trace is one sample"
+                ),
             ),
             StopReason::Complete
             | StopReason::Violation

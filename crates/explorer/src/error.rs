@@ -18,11 +18,19 @@ pub enum ExploreError {
         /// The ID.
         node: NodeId,
     },
-    /// Initial records were given for a node that is not in the cluster.
-    #[error("initial records were given for {node}, which is not in the cluster")]
+    /// Initial records or faults were given for a node that is not in the cluster.
+    #[error("initial records or faults were given for {node}, which is not in the cluster")]
     Stranger {
         /// The node's ID.
         node: NodeId,
+    },
+    /// A fault was requested, but the rest of the model rules it out.
+    #[error("the fault of `{option}` cannot occur: {reason}")]
+    ImpossibleFault {
+        /// The method of [`Explorer`](crate::Explorer) that requested the fault.
+        option: &'static str,
+        /// What rules it out.
+        reason: &'static str,
     },
     /// The process rejected its configuration, or its records after a crash.
     #[error("{node} does not recover: {reason}")]

@@ -4,7 +4,8 @@ use core::fmt::{self, Debug, Display};
 
 use transport::NodeId;
 
-use crate::{Explorable, TraceStep};
+use crate::moves::Timers;
+use crate::{Budgets, Explorable, TraceStep};
 
 /// The statistics of a search.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -34,8 +35,7 @@ pub enum StopReason {
     Stopped,
 }
 
-/// A nondeterministic choice that was not enumerated, although it affects a message, event or
-/// record.
+/// A nondeterministic choice that was not enumerated, and is not a randomized timeout.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Untried {
@@ -45,12 +45,44 @@ pub struct Untried {
     pub choices: u64,
 }
 
+/// A part of the model that a search has not exercised.
+#[derive(Clone, Debug)]
+pub(crate) enum Gap {
+    NoProperty,
+    /// The `every_event` property with this name was never checked.
+    NoEvent(String),
+    /// The clients have a request for a node that is not in the cluster.
+    UnknownTarget(NodeId),
+    NoTimer,
+    NoMessage,
+}
+
+impl Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoProperty => f.write_str("the model has no property"),
+            Self::NoEvent(name) => write!(f, "not checked, because no event was emitted: {name}"),
+            Self::UnknownTarget(node) => {
+                write!(f, "a request to the unknown node {node} was never delivered")
+            }
+            Self::NoTimer => {
+                f.write_str("timeouts were requested, but no node that may time out set a timer")
+            }
+            Self::NoMessage => {
+                f.write_str("losses or duplicates were requested, but no message was sent")
+            }
+        }
+    }
+}
+
 /// The result of model checking. Its `Display` form is a short report.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Explored<P: Explorable> {
     /// The statistics of the search.
     pub counts: Counts,
+    /// The timeouts and faults that the search allowed.
+    pub budgets: Budgets,
     /// Why the search ended.
     pub stop_reason: StopReason,
     /// The depth up to which every trace satisfies every property, even if the search is
@@ -68,8 +100,12 @@ pub struct Explored<P: Explorable> {
     /// The names of the [`at_rest`](crate::Explorer::at_rest) properties that were never checked,
     /// because no explored state was quiescent.
     pub unchecked: Vec<String>,
-    /// The nondeterministic choices that were not enumerated.
+    /// The nondeterministic choices that were not enumerated. Each is a doubt. Remove one from the
+    /// list if its value cannot matter.
     pub untried: Vec<Untried>,
+    pub(crate) gaps: Vec<Gap>,
+    pub(crate) timers: Timers,
+    pub(crate) has_record: bool,
     pub(crate) misaddressed: Option<(NodeId, NodeId)>,
 }
 
@@ -87,7 +123,8 @@ pub struct Violation<P: Explorable> {
 }
 
 impl<P: Explorable> Explored<P> {
-    /// Whether the whole state space was explored, and every property was exercised and holds.
+    /// Whether the whole state space was explored, every property and requested fault was
+    /// exercised, and every property holds.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.violation.is_none() && self.doubts().is_empty()
@@ -115,6 +152,7 @@ impl<P: Explorable> Explored<P> {
         doubts.extend(self.untried.iter().map(|Untried { node, choices }| {
             format!("{node} chooses one of {choices} numbers, and only the first was tried")
         }));
+        doubts.extend(self.gaps.iter().map(Gap::to_string));
         doubts
     }
 
@@ -139,6 +177,7 @@ where
             write!(f, "{verdict}: {} states, to depth {}", self.counts.states, self.counts.depth)?;
             self.doubts().iter().try_for_each(|doubt| write!(f, "\n{doubt}"))?;
         }
+        write!(f, "\nbudgets: {}", self.budgets)?;
         self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
     }
 }
@@ -175,6 +214,7 @@ where
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Explored")
             .field("counts", &self.counts)
+            .field("budgets", &self.budgets)
             .field("violation", &self.violation)
             .field("doubts", &self.doubts())
             .field("notes", &self.notes())

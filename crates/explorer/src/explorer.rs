@@ -1,18 +1,14 @@
 //! The model: its nodes, network, fault budgets and properties.
 
 use core::fmt;
-use std::cell::Cell;
 use std::rc::Rc;
 
 use transport::NodeId;
 
-use crate::budget::{Budgets, Cost, Remaining};
-use crate::local::Disks;
-use crate::moves::Moves;
+use crate::rounds::Rounds;
 use crate::rules::{Predicate, Rules};
-use crate::search::Search;
-use crate::steps::{Setup, Steps};
-use crate::{Clients, Counts, Explorable, ExploreError, Explored, Network, View};
+use crate::steps::Setup;
+use crate::{Budgets, Clients, Counts, Explorable, ExploreError, Explored, Network, View};
 
 /// A model checker for one cluster, built from its nodes, clients, fault budgets and properties.
 ///
@@ -23,12 +19,10 @@ pub struct Explorer<P: Explorable, C = ()> {
     /// The initial records of some nodes.
     records: Vec<(NodeId, Vec<P::Record>)>,
     clients: C,
-    network: Network,
-    remaining: Remaining,
-    /// The nodes that may crash, and those whose timers may fire; `None` for all.
-    crash_nodes: Option<Vec<NodeId>>,
-    timeout_nodes: Option<Vec<NodeId>>,
-    has_slow_disks: bool,
+    budgets: Budgets,
+    /// Whether the user has set the number of timeouts, and the speed of the disks.
+    has_fixed_wakes: bool,
+    has_fixed_disks: bool,
     states_max: usize,
     rules: Rules<P, C>,
 }
@@ -40,26 +34,26 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
 
     /// Creates a model of these nodes, with their configurations and clients.
     ///
-    /// By default no message is lost, no timer fires, no node crashes, and records are durable
-    /// immediately. One [pause](Self::with_pauses) is allowed.
+    /// By default [timers fire](Self::with_wakes), a node can [pause](Self::with_pauses), and
+    /// messages and [fsyncs](Self::with_slow_disks) take any time.
+    ///
+    /// Add the faults that your protocol must tolerate:
+    /// [crashes](Self::with_crashes), [losses](Self::with_losses) and
+    /// [duplicates](Self::with_repeats).
     pub fn new(
         nodes: impl IntoIterator<Item = NodeId>,
         config: impl FnMut(NodeId) -> P::Config,
         clients: C,
     ) -> Self {
         let ids: Vec<NodeId> = nodes.into_iter().collect();
-        let mut remaining = Remaining::default();
-        remaining.set(Cost::Pause, 1);
         Self {
             configs: ids.iter().copied().map(config).collect(),
             ids,
             records: Vec::new(),
             clients,
-            network: Network::default(),
-            remaining,
-            crash_nodes: None,
-            timeout_nodes: None,
-            has_slow_disks: false,
+            budgets: Budgets::DEFAULT,
+            has_fixed_wakes: false,
+            has_fixed_disks: false,
             states_max: Self::STATES_MAX,
             rules: Rules::new(),
         }
@@ -101,21 +95,27 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// Sets the network model.
     #[must_use]
     pub const fn with_network(mut self, network: Network) -> Self {
-        self.network = network;
+        self.budgets.network = network;
         self
     }
 
-    /// Allows this many timeouts per trace, on any nodes and in any order.
+    /// Allows this many timeouts per trace, on any nodes and in any order. With 0, no timer
+    /// fires.
+    ///
+    /// The default is one timeout. If that search finds no violation, it is repeated with one more
+    /// timeout each time, up to 16, until the searches have used 100,000 states.
+    /// [`Explored::budgets`] has the number that was checked completely.
     #[must_use]
     pub const fn with_wakes(mut self, wakes: u8) -> Self {
-        self.remaining.set(Cost::Wake, wakes);
+        self.budgets.wakes = wakes;
+        self.has_fixed_wakes = true;
         self
     }
 
     /// Allows timeouts only on these nodes, which shrinks the state space.
     #[must_use]
     pub fn with_wakes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.timeout_nodes = Some(nodes.into_iter().collect());
+        self.budgets.timeout_nodes = Some(nodes.into_iter().collect());
         self
     }
 
@@ -126,7 +126,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// compares times.
     #[must_use]
     pub const fn with_pauses(mut self, pauses: u8) -> Self {
-        self.remaining.set(Cost::Pause, pauses);
+        self.budgets.pauses = pauses;
         self
     }
 
@@ -136,37 +136,50 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// [`at_rest`](Self::at_rest) properties and those that inspect messages.
     #[must_use]
     pub const fn with_losses(mut self, losses: u8) -> Self {
-        self.remaining.set(Cost::Loss, losses);
+        self.budgets.losses = losses;
         self
     }
 
-    /// Allows this many duplicated messages per trace. FIFO links do not duplicate.
+    /// Allows this many duplicated messages per trace. On FIFO links, that is an error.
     #[must_use]
     pub const fn with_repeats(mut self, repeats: u8) -> Self {
-        self.remaining.set(Cost::Repeat, repeats);
+        self.budgets.repeats = repeats;
         self
     }
 
-    /// Allows this many crashes per trace. A crashed node recovers immediately.
+    /// Allows this many crashes per trace. A crash loses any suffix of the unsynced records, and
+    /// the node recovers immediately.
     #[must_use]
     pub const fn with_crashes(mut self, crashes: u8) -> Self {
-        self.remaining.set(Cost::Crash, crashes);
+        self.budgets.crashes = crashes;
         self
     }
 
-    /// Allows crashes only on these nodes, which shrinks the state space. The other nodes get fast
-    /// disks, because a slow disk would only delay their messages.
+    /// Allows crashes only on these nodes, which shrinks the state space. The other nodes get
+    /// [fast disks](Self::with_fast_disks).
     #[must_use]
     pub fn with_crashes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.crash_nodes = Some(nodes.into_iter().collect());
+        self.budgets.crash_nodes = Some(nodes.into_iter().collect());
         self
     }
 
-    /// Makes fsync a separate step that can happen at any later time. A crash before it loses any
-    /// suffix of the unsynced records.
+    /// Makes each record durable in the step that writes it. This shrinks the state space, but
+    /// hides every bug that needs a pending fsync, such as an early acknowledgement.
+    #[must_use]
+    pub const fn with_fast_disks(mut self) -> Self {
+        self.budgets.has_slow_disks = false;
+        self.has_fixed_disks = true;
+        self
+    }
+
+    /// Makes fsync a separate step that can happen at any later time.
+    ///
+    /// That is the default if a node can crash. Without crashes, it is the default only for a model
+    /// that stays within 100,000 states, as for [timeouts](Self::with_wakes).
     #[must_use]
     pub const fn with_slow_disks(mut self) -> Self {
-        self.has_slow_disks = true;
+        self.budgets.has_slow_disks = true;
+        self.has_fixed_disks = true;
         self
     }
 
@@ -238,8 +251,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     ///
     /// # Errors
     ///
-    /// The cluster has no nodes or a duplicate ID, or the process violates its contract: see
-    /// [`ExploreError`].
+    /// The cluster has no nodes or a duplicate ID, a requested fault cannot occur, or the process
+    /// violates its contract: see [`ExploreError`].
     pub fn run(self) -> Result<Explored<P>, ExploreError> {
         self.run_while(|_| true)
     }
@@ -256,8 +269,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     ) -> Result<Explored<P>, ExploreError> {
         self.check()?;
 
-        let instant_fsync = !self.has_slow_disks;
-        let disks = Disks { instant_fsync, keep_records: self.remaining.has(Cost::Crash) };
+        let budgets = self.budgets;
         let mut records: Vec<Vec<P::Record>> = self.ids.iter().map(|_| Vec::new()).collect();
         for (node, written) in self.records {
             let index = self.ids.iter().position(|id| *id == node);
@@ -269,42 +281,26 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
             self.ids.iter().map(is_included).collect()
         };
         let setup = Rc::new(Setup {
-            can_crash: node_mask(self.crash_nodes.as_ref()),
-            can_wake: node_mask(self.timeout_nodes.as_ref()),
+            can_crash: node_mask(budgets.crash_nodes.as_ref()),
+            can_wake: node_mask(budgets.timeout_nodes.as_ref()),
             ids: self.ids,
             configs: self.configs,
             records,
-            disks,
-            pauses: self.remaining.has(Cost::Pause),
+            crashes: budgets.crashes > 0,
+            pauses: budgets.pauses > 0,
         });
 
-        // The first search applies the state-space reductions. If a property inspects the in-flight
-        // messages, a second search runs without them.
-        let mut rules = self.rules;
-        let mut is_exact = false;
-        loop {
-            let moves = Moves {
-                steps: Steps::new(Rc::clone(&setup)),
-                network: self.network,
-                budgets: Budgets::new(),
-                remaining: self.remaining,
-                is_exact,
-                needs_losses: rules.at_rest().is_some(),
-                messages_inspected: Cell::new(false),
-                hit_time_budget: false,
-            };
-            let search = Search {
-                moves,
-                rules: &mut rules,
-                states_max: self.states_max,
-                should_continue: &mut should_continue,
-            };
-            if let Some(explored) = search.run(self.clients.clone())? {
-                return Ok(explored);
-            }
-            rules.reset();
-            is_exact = true;
-        }
+        let rounds = Rounds {
+            setup,
+            clients: self.clients,
+            budgets,
+            has_fixed_wakes: self.has_fixed_wakes,
+            has_fixed_disks: self.has_fixed_disks,
+            rules: self.rules,
+            should_continue: &mut should_continue,
+            is_exact: false,
+        };
+        rounds.run(self.states_max)
     }
 
     fn check(&self) -> Result<(), ExploreError> {
@@ -316,7 +312,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         if sorted.is_empty() {
             return Err(ExploreError::NoNodes);
         }
-        Ok(())
+        self.budgets.check(&self.ids, self.rules.at_rest().is_some())
     }
 }
 
@@ -324,8 +320,7 @@ impl<P: Explorable, C> fmt::Debug for Explorer<P, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Explorer")
             .field("nodes", &self.ids)
-            .field("network", &self.network)
-            .field("left", &self.remaining)
+            .field("budgets", &self.budgets)
             .field("states_max", &self.states_max)
             .finish_non_exhaustive()
     }

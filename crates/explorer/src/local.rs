@@ -125,12 +125,17 @@ impl<P: Explorable> LocalState<P> {
         })
     }
 
+    /// Whether the node has ever had a record.
+    pub(crate) fn has_record(&self) -> bool {
+        self.effects.last_token() != Token::NONE
+    }
+
     /// Whether a timer is set.
     pub(crate) fn has_timer(&self) -> bool {
         self.deadline().is_some()
     }
 
-    fn deadline(&self) -> Option<Time> {
+    pub(crate) fn deadline(&self) -> Option<Time> {
         self.process.deadline().filter(|time| *time < Time::MAX)
     }
 

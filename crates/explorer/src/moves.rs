@@ -9,7 +9,7 @@
 
 use std::cell::Cell;
 
-use crate::budget::{Budgets, Cost, Remaining};
+use crate::budget::{BudgetTable, Cost, Remaining};
 use crate::network::Network;
 use crate::steps::{Outcome, StepInput, Steps};
 use crate::{Clients, Explorable, ExploreError};
@@ -46,11 +46,27 @@ impl Transition {
     }
 }
 
+/// What a search has seen of the timers of the nodes that may time out.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Timers {
+    NeverSet,
+    /// Every timer could fire.
+    WithinBudget,
+    /// In some state, only the budget kept a timer from firing.
+    BeyondBudget,
+}
+
+/// An initial state, with the first step of each node.
+pub(crate) struct Initial {
+    pub(crate) state: Vec<u32>,
+    pub(crate) outcomes: Vec<Outcome>,
+}
+
 /// The transition relation of a model.
 pub(crate) struct Moves<P: Explorable, C> {
     pub(crate) steps: Steps<P, C>,
     pub(crate) network: Network,
-    pub(crate) budgets: Budgets,
+    pub(crate) budgets: BudgetTable,
     /// The initial budgets.
     pub(crate) remaining: Remaining,
     /// Whether the reductions for ignored and lost messages are disabled.
@@ -61,6 +77,7 @@ pub(crate) struct Moves<P: Explorable, C> {
     pub(crate) messages_inspected: Cell<bool>,
     /// Whether the last call of `list` omitted a timeout or pause only because of its budget.
     pub(crate) hit_time_budget: bool,
+    pub(crate) timers: Timers,
 }
 
 impl<P: Explorable, C: Clients<P>> Moves<P, C> {
@@ -77,39 +94,33 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
     }
 
     /// The initial states. There are several if a process makes a choice when it starts.
-    pub(crate) fn initial_states(&mut self, clients: C) -> Result<Vec<Vec<u32>>, ExploreError> {
+    pub(crate) fn initial_states(&mut self, clients: C) -> Result<Vec<Initial>, ExploreError> {
         /// The maximum number of initial states.
         const STATES_MAX: usize = 4096;
-        let clients = self.steps.clients.intern(clients);
 
-        // Partial initial states: the local states so far, the clients and the sent messages.
-        let mut starts = vec![(Vec::new(), clients, Vec::new())];
+        // Every combination of the first steps of the nodes so far.
+        let mut starts: Vec<Vec<Outcome>> = vec![Vec::new()];
         for node_index in 0..self.nodes() {
-            let mut outcomes = self.steps.start(node_index)?;
-            if outcomes.len() * starts.len() > STATES_MAX {
-                self.steps.untried.insert((node_index, outcomes.len() as u64));
-                outcomes.end = outcomes.start + 1;
+            let mut ids = self.steps.start(node_index)?;
+            if ids.len() * starts.len() > STATES_MAX {
+                self.steps.untried.insert((node_index, ids.len() as u64));
+                ids.end = ids.start + 1;
             }
-            let before = std::mem::take(&mut starts);
-            for (locals, clients, sent) in before {
-                for id in outcomes.clone() {
-                    let outcome = self.steps.outcomes[id as usize];
-                    let (mut locals, mut sent): (Vec<u32>, Vec<u32>) =
-                        (locals.clone(), sent.clone());
-                    locals.push(outcome.local);
-                    sent.extend_from_slice(self.steps.sent(outcome));
-                    starts.push((locals, self.steps.after_events(clients, outcome), sent));
-                }
+            for before in std::mem::take(&mut starts) {
+                let outcomes = ids.clone().map(|id| self.steps.outcomes[id as usize]);
+                starts.extend(outcomes.map(|outcome| [&before[..], &[outcome]].concat()));
             }
         }
 
+        let clients = self.steps.clients.intern(clients);
         let remaining = self.budgets.intern(self.remaining);
-        let states = starts.into_iter().map(|(mut state, clients, sent)| {
+        let initial = starts.into_iter().map(|outcomes| {
+            let mut state = Vec::from_iter(outcomes.iter().map(|outcome| outcome.local));
             state.extend([clients, remaining]);
-            sent.into_iter().for_each(|message| self.send(&mut state, message));
-            state
+            outcomes.iter().for_each(|outcome| self.apply(&mut state, *outcome));
+            Initial { state, outcomes }
         });
-        Ok(states.collect())
+        Ok(initial.collect())
     }
 
     /// Lists the enabled transitions of a state.
@@ -134,6 +145,10 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
                 self.add(state, remaining, Action::Wake { node_index }, transitions)?;
             }
             self.hit_time_budget |= has_timer && !can_wake;
+            if has_timer && self.steps.setup.can_wake[node_index] {
+                let timers = if can_wake { Timers::WithinBudget } else { Timers::BeyondBudget };
+                self.timers = self.timers.max(timers);
+            }
             if remaining.has(Cost::Crash) && self.steps.setup.can_crash[node_index] {
                 for lost in 0..=unsynced {
                     self.add(state, remaining, Action::Crash { node_index, lost }, transitions)?;
@@ -264,11 +279,16 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         if outcome.is_late {
             after[nodes + 1] = self.budgets.spend(after[nodes + 1], Cost::Pause);
         }
-        after[usize::from(outcome.node_index)] = outcome.local;
-        after[nodes] = self.steps.after_events(after[nodes], outcome);
-        for at in 0..self.steps.sent(outcome).len() {
-            let message = self.steps.sent(outcome)[at];
-            self.send(after, message);
+        self.apply(after, outcome);
+    }
+
+    /// Applies a step to its node, the clients and the network.
+    fn apply(&mut self, state: &mut Vec<u32>, outcome: Outcome) {
+        let clients = self.nodes();
+        state[usize::from(outcome.node_index)] = outcome.local;
+        state[clients] = self.steps.after_events(state[clients], outcome);
+        for message in self.steps.sent(outcome) {
+            self.send(state, *message);
         }
     }
 

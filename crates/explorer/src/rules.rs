@@ -19,7 +19,8 @@ pub(crate) enum Predicate<P: Explorable, C> {
 struct Rule<P: Explorable, C> {
     name: String,
     holds: Predicate<P, C>,
-    /// Whether an `at_rest` property was checked, or a `sometimes` property was satisfied.
+    /// Whether a `sometimes` property was satisfied, or one of events or quiescent states was
+    /// checked.
     is_met: bool,
 }
 
@@ -32,6 +33,10 @@ impl<P: Explorable, C> Rules<P, C> {
 
     pub(crate) fn add(&mut self, name: String, holds: Predicate<P, C>) {
         self.0.push(Rule { name, holds, is_met: false });
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     /// The name of the first `at_rest` property.
@@ -54,6 +59,11 @@ impl<P: Explorable, C> Rules<P, C> {
     /// The `at_rest` properties that were never checked.
     pub(crate) fn unchecked(&self) -> Vec<String> {
         self.unmet(|rule| matches!(rule, Predicate::AtRest(_)))
+    }
+
+    /// The `every_event` properties that were never checked.
+    pub(crate) fn without_event(&self) -> Vec<String> {
+        self.unmet(|rule| matches!(rule, Predicate::Event(_)))
     }
 
     fn unmet(&self, is_selected: impl Fn(&Predicate<P, C>) -> bool) -> Vec<String> {
@@ -102,16 +112,23 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
     }
 
     pub(crate) fn violated_by_events(
-        &self,
+        &mut self,
         moves: &Moves<P, C>,
         state: &[u32],
         outcome: Outcome,
     ) -> Option<String> {
         let view = View { moves, state };
-        let events = moves.steps.emitted(outcome).iter();
-        events.map(|event| &moves.steps.events[*event]).find_map(|(node, event)| {
-            let is_broken = |rule: &&Rule<P, C>| matches!(&rule.holds, Predicate::Event(holds) if !holds(&view, *node, event));
-            self.0.iter().find(is_broken).map(|rule| rule.name.clone())
-        })
+        for event in moves.steps.emitted(outcome) {
+            let (node, event) = &moves.steps.events[*event];
+            for rule in &mut self.0 {
+                if let Predicate::Event(holds) = &rule.holds {
+                    rule.is_met = true;
+                    if !holds(&view, *node, event) {
+                        return Some(rule.name.clone());
+                    }
+                }
+            }
+        }
+        None
     }
 }

@@ -7,16 +7,19 @@
 //! 4. If a property inspects the in-flight messages, the search restarts without the state-space
 //!    reductions for ignored and lost messages (see `moves.rs`).
 
-use crate::explored::{Counts, Explored, StopReason, Untried, Violation};
+use crate::explored::{Counts, Explored, Gap, StopReason, Untried, Violation};
 use crate::livelock::find_livelock;
-use crate::moves::{Moves, Transition};
+use crate::moves::{Initial, Moves, Timers, Transition};
 use crate::rules::Rules;
 use crate::trace::{extend_to_cycle, start, trace_to};
 use crate::visited::Visited;
-use crate::{Clients, Explorable, ExploreError, Network};
+use crate::{Budgets, Clients, Explorable, ExploreError, Network};
 
 pub(crate) struct Search<'a, P: Explorable, C> {
     pub(crate) moves: Moves<P, C>,
+    pub(crate) budgets: &'a Budgets,
+    /// Whether the user has configured timeouts. The default applies only if there are timers.
+    pub(crate) are_wakes_requested: bool,
     pub(crate) rules: &'a mut Rules<P, C>,
     pub(crate) states_max: usize,
     pub(crate) should_continue: &'a mut dyn FnMut(&Counts) -> bool,
@@ -35,10 +38,13 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
     pub(crate) fn run(mut self, clients: C) -> Result<Option<Explored<P>>, ExploreError> {
         let (mut seen, mut counts) = (Visited::new(), Counts::default());
         let (mut stop_reason, mut failure) = (StopReason::Complete, None);
-        for state in self.moves.initial_states(clients)? {
-            let index = seen.len();
-            if seen.insert(&state, index) && failure.is_none() {
-                let rule = self.rules.violated_by(&self.moves, &state);
+        for Initial { state, outcomes } in self.moves.initial_states(clients)? {
+            let index = seen.index_of(&state).unwrap_or(seen.len());
+            seen.insert(&state, index);
+            if failure.is_none() {
+                let by_start = |it| self.rules.violated_by_events(&self.moves, &state, it);
+                let rule = outcomes.into_iter().find_map(by_start);
+                let rule = rule.or_else(|| self.rules.violated_by(&self.moves, &state));
                 failure = rule.map(|rule| Failure { rule, index, last: None });
             }
         }
@@ -66,10 +72,11 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             None => counts.depth.saturating_sub(u32::from(is_last_level_unchecked)),
         };
 
-        let untried = self.moves.steps.untried.iter();
+        let untried = self.moves.steps.untried().into_iter();
         let ids = &self.moves.steps.setup.ids;
         Ok(Some(Explored {
             counts,
+            budgets: self.budgets.clone(),
             stop_reason,
             steps_held,
             violation,
@@ -77,11 +84,34 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             longest,
             never: self.rules.unsatisfied(),
             unchecked: self.rules.unchecked(),
+            gaps: self.gaps(stop_reason),
+            timers: self.moves.timers,
+            has_record: self.moves.steps.has_record,
             misaddressed: self.moves.steps.misaddressed,
             untried: untried
-                .map(|&(index, choices)| Untried { node: ids[index], choices })
+                .map(|(index, choices)| Untried { node: ids[index], choices })
                 .collect(),
         }))
+    }
+
+    /// The parts of the model that the search has not exercised.
+    fn gaps(&self, stop_reason: StopReason) -> Vec<Gap> {
+        let mut gaps = Vec::from_iter(self.rules.without_event().into_iter().map(Gap::NoEvent));
+        gaps.extend(self.rules.is_empty().then_some(Gap::NoProperty));
+        gaps.extend(self.moves.steps.unknown_target.map(Gap::UnknownTarget));
+
+        // Only a complete search shows that a fault had no occasion.
+        if stop_reason == StopReason::Complete {
+            let needs_timer = self.are_wakes_requested && self.budgets.wakes > 0;
+            if needs_timer && self.moves.timers == Timers::NeverSet {
+                gaps.push(Gap::NoTimer);
+            }
+            let needs_message = self.budgets.losses > 0 || self.budgets.repeats > 0;
+            if needs_message && self.moves.steps.links.is_empty() {
+                gaps.push(Gap::NoMessage);
+            }
+        }
+        gaps
     }
 
     /// Builds the counterexample, and returns its last explored state. Without a violation, returns

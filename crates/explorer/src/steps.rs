@@ -1,10 +1,11 @@
 //! Memoized node steps. A process is deterministic, so each local step is executed once, however
 //! many global states contain it.
 //!
-//! 1. A nondeterministic choice among few values is enumerated. A choice among many values is
-//!    assumed to be a randomized timeout. Timers can already fire at any time, so only the first
-//!    value is tried. If the last value would change a message, event or record, the choice is
-//!    reported as untried.
+//! 1. A nondeterministic choice among few values is enumerated. Of many values, only the first is
+//!    tried, and the choice is reported as untried. The exception is a randomized timeout, because
+//!    timers can already fire at any time. A call of `choose` counts as one if its last value
+//!    changes the deadline in some step, and never a message, event or record. It need not change
+//!    the deadline in every step, because an earlier timer can hide it.
 //! 2. A step can also follow a *pause*, which advances the node's clock. That outcome is dropped if
 //!    the pause has no effect.
 
@@ -16,12 +17,12 @@ use std::rc::Rc;
 use transport::network::Envelope;
 use transport::{Input, NodeId, Time};
 
-use crate::choices::Tape;
+use crate::choices::{Draw, Tape};
 use crate::interner::Interner;
 use crate::local::{Disks, LocalState, Output, Stepped};
 use crate::{Clients, Explorable, ExploreError};
 
-/// A choice among more values than this is assumed to be a randomized timeout.
+/// A choice among more values than this is not enumerated.
 const CHOICES_MAX: u64 = 64;
 
 /// The maximum number of outcomes of one step. Further choices are reported as untried.
@@ -80,29 +81,18 @@ pub(crate) struct Setup<P: Explorable> {
     pub(crate) configs: Vec<P::Config>,
     /// The initial records of each node.
     pub(crate) records: Vec<Vec<P::Record>>,
-    pub(crate) disks: Disks,
     /// Which nodes may crash, and which may time out.
     pub(crate) can_crash: Vec<bool>,
     pub(crate) can_wake: Vec<bool>,
-    /// Whether a node can pause.
+    /// Whether the budgets allow a pause, and a crash.
     pub(crate) pauses: bool,
-}
-
-impl<P: Explorable> Setup<P> {
-    /// The disk model of this node. Without a crash, a slow disk would only delay messages.
-    fn disks_of(&self, node_index: usize) -> Disks {
-        let Disks { instant_fsync, keep_records } = self.disks;
-        let can_crash = self.can_crash[node_index];
-        Disks {
-            instant_fsync: instant_fsync || !can_crash,
-            keep_records: keep_records && can_crash,
-        }
-    }
+    pub(crate) crashes: bool,
 }
 
 /// The memo tables of node steps and client transitions.
 pub(crate) struct Steps<P: Explorable, C> {
     pub(crate) setup: Rc<Setup<P>>,
+    has_slow_disks: bool,
     pub(crate) locals: Interner<LocalState<P>>,
     pub(crate) messages: Interner<Envelope<P::Message>>,
     /// The source and target node index of each message.
@@ -121,6 +111,15 @@ pub(crate) struct Steps<P: Explorable, C> {
     lists: Vec<u32>,
     /// Choices that were not enumerated: the node index, and the number of alternatives.
     pub(crate) untried: BTreeSet<(usize, u64)>,
+    /// Large choices without a visible effect in some step, with the node index. They are untried
+    /// too, unless they are among the `timeouts`.
+    hidden: BTreeSet<(usize, Draw)>,
+    /// Large choices that have changed a deadline.
+    timeouts: BTreeSet<Draw>,
+    /// The first unknown node for which the clients had a request.
+    pub(crate) unknown_target: Option<NodeId>,
+    /// Whether any node has a record.
+    pub(crate) has_record: bool,
     /// Whether any step has panicked.
     pub(crate) has_panic: bool,
     /// The sender and target of the first message to an unknown node.
@@ -150,11 +149,12 @@ impl Change {
 }
 
 impl<P: Explorable, C: Clients<P>> Steps<P, C> {
-    pub(crate) fn new(setup: Rc<Setup<P>>) -> Self {
+    pub(crate) fn new(setup: Rc<Setup<P>>, has_slow_disks: bool) -> Self {
         let mut scripts = Interner::new();
         scripts.intern(Vec::new());
         Self {
             setup,
+            has_slow_disks,
             locals: Interner::new(),
             messages: Interner::new(),
             links: Vec::new(),
@@ -168,8 +168,21 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
             scripts,
             lists: Vec::new(),
             untried: BTreeSet::new(),
+            hidden: BTreeSet::new(),
+            timeouts: BTreeSet::new(),
+            unknown_target: None,
+            has_record: false,
             has_panic: false,
             misaddressed: None,
+        }
+    }
+
+    /// The disk model of this node. If only other nodes may crash, its disk is fast.
+    fn disks_of(&self, node_index: usize) -> Disks {
+        let can_crash = self.setup.can_crash[node_index];
+        Disks {
+            instant_fsync: !self.has_slow_disks || !can_crash,
+            keep_records: self.setup.crashes && can_crash,
         }
     }
 
@@ -178,7 +191,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         let start = self.outcomes.len() as u32;
         self.branch(node_index, None, |steps, tape| {
             let (Setup { ids, configs, records, .. }, disks) =
-                (&*steps.setup, steps.setup.disks_of(node_index));
+                (&*steps.setup, steps.disks_of(node_index));
             let initial = LocalState::new(
                 ids[node_index],
                 &configs[node_index],
@@ -241,7 +254,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
             tried += 1;
 
             for at in known..tape.drawn.len() {
-                let choices = tape.drawn[at];
+                let draw @ Draw { choices, .. } = tape.drawn[at];
                 let room = OUTCOMES_MAX.saturating_sub(tried + scripts.len()) as u64;
                 if choices <= CHOICES_MAX.min(room) {
                     scripts.extend((1..choices).map(|choice| tape.branch(at, choice)));
@@ -259,6 +272,10 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
                     || !local.has_same_writes(&other)
                 {
                     self.untried.insert((node_index, choices));
+                } else if other.deadline() == local.deadline() {
+                    self.hidden.insert((node_index, draw));
+                } else {
+                    self.timeouts.insert(draw);
                 }
             }
 
@@ -276,7 +293,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         later: Option<Time>,
         tape: &mut Tape,
     ) -> Stepped<P> {
-        let (configs, disks) = (&self.setup.configs, self.setup.disks_of(node_index));
+        let (configs, disks) = (&self.setup.configs, self.disks_of(node_index));
         let before = &self.locals[local];
         let mut after = match input {
             StepInput::Reboot(lost) => before.reboot(&configs[node_index], lost as usize)?,
@@ -311,6 +328,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         output: Output<P>,
         script: Vec<u64>,
     ) {
+        self.has_record |= local.has_record();
         self.has_panic |= local.panic.is_some();
         let source = self.setup.ids[node_index];
         let start = self.lists.len();
@@ -355,6 +373,13 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         });
     }
 
+    /// All choices that were not enumerated, except randomized timeouts.
+    pub(crate) fn untried(&self) -> BTreeSet<(usize, u64)> {
+        let hidden = self.hidden.iter().filter(|(_, draw)| !self.timeouts.contains(draw));
+        let hidden = hidden.map(|(node_index, draw)| (*node_index, draw.choices));
+        hidden.chain(self.untried.iter().copied()).collect()
+    }
+
     /// The process's choices in this step. Any further choices were 0.
     pub(crate) fn choices(&self, outcome: Outcome) -> &[u64] {
         &self.scripts[outcome.script]
@@ -380,7 +405,9 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
             let offers = all[clients].offers().into_iter();
             let known = offers.map(|(node, request)| {
                 let node_index = ids.iter().position(|id| *id == node);
-                // A request to an unknown node is never delivered.
+                if node_index.is_none() {
+                    self.unknown_target.get_or_insert(node);
+                }
                 let node_index = node_index.map_or(u16::MAX, |node_index| node_index as u16);
                 (node_index, requests.intern(request))
             });

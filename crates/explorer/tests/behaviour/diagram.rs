@@ -74,6 +74,7 @@ fn explore(crashes: u8) -> Explored<Station> {
     Explorer::<Station, _>::new([0, 1].map(NodeId), |id| id.0, clients)
         .with_pauses(0)
         .with_wakes(1)
+        .with_fast_disks()
         .with_crashes(crashes)
         .always("one station works", |view| {
             view.nodes().filter(|(_, station)| station.works_until.is_some()).count() <= 1
@@ -127,4 +128,5 @@ fn diagram_without_violation_shows_longest_trace() {
         "  3.  n0 -> n1   token\n      n1         is at work\n      n1         rings its bell\n"
     ));
     assert!(diagram.html().contains("every rule holds in all"));
+    assert!(diagram.html().contains("(1 timeout, 0 pauses, 0 crashes"));
 }

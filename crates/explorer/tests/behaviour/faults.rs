@@ -114,14 +114,14 @@ fn explore(config: Config, setup: Setup) -> Explored<Counter> {
     setup(explorer).run().unwrap()
 }
 
-const CRASHES: Setup = |explorer| explorer.with_slow_disks().with_crashes(2);
+const CRASHES: Setup = |explorer| explorer.with_crashes(2);
 
 #[test]
 fn crash_before_fsync_exposes_early_response() {
     assert!(explore(CORRECT, CRASHES).holds());
     let early = Config { responds_early: true, ..CORRECT };
-    assert!(explore(early, |explorer| explorer.with_crashes(2)).holds(), "the disks are fast");
-    assert!(explore(early, Explorer::with_slow_disks).holds(), "no node crashes");
+    assert!(explore(early, |explorer| explorer.with_crashes(2).with_fast_disks()).holds());
+    assert!(explore(early, |explorer| explorer).holds(), "no node crashes");
     let violation = explore(early, CRASHES).violation.unwrap();
     assert_eq!(violation.rule, "no acknowledged increment is lost");
     assert!(matches!(violation.way[1].cause, Cause::Crashed { lost: 1, .. }));
@@ -129,11 +129,37 @@ fn crash_before_fsync_exposes_early_response() {
 }
 
 #[test]
+fn crash_always_has_slow_disks() {
+    let explored = explore(CORRECT, |explorer| explorer.with_crashes(1).with_states_max(4));
+    assert!(!explored.holds() && explored.to_string().ends_with("slow disks"), "{explored}");
+}
+
+#[test]
+fn fsync_is_slow_without_crashes() {
+    let model = || {
+        Explorer::<Counter, _>::new([NodeId(0)], |_| CORRECT, tracker())
+            .always("every count is acknowledged at once", |view| {
+                view.nodes().all(|(_, node)| node.count == view.clients().highest)
+            })
+    };
+    assert!(model().run().unwrap().violation.is_some());
+    assert!(model().with_fast_disks().run().unwrap().holds());
+}
+
+#[test]
+fn large_model_without_crashes_prints_fast_disks() {
+    const SMALL: Setup = |explorer| explorer.with_states_max(4);
+    let explored = explore(CORRECT, SMALL);
+    assert!(explored.holds() && explored.to_string().ends_with("fast disks"), "{explored}");
+    assert!(!explore(CORRECT, |explorer| SMALL(explorer).with_slow_disks()).holds());
+}
+
+#[test]
 fn crashes_can_be_limited_to_some_nodes() {
     let early = Config { responds_early: true, ..CORRECT };
     let at = |node: u32| {
         let explorer = Explorer::<Counter, _>::new([0, 1].map(NodeId), |_| early, tracker());
-        let explorer = explorer.with_slow_disks().with_crashes(2);
+        let explorer = explorer.with_crashes(2);
         let explorer = explorer.with_crashes_only_at([NodeId(node)]);
         explorer.always("no acknowledged increment is lost", keeps_acknowledged).run().unwrap()
     };
@@ -152,25 +178,25 @@ fn duplicate_message_exposes_double_counting() {
 #[test]
 fn timeouts_respect_budget_and_node_filter() {
     let late = Config { responds_late: true, ..CORRECT };
-    let receives = |count: u64, wakes: u8, node: u32| {
-        let explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| late, tracker())
-            .with_wakes_only_at([NodeId(node)]);
+    let receives = |count: u64, setup: Setup| {
+        let explorer = Explorer::new([0, 1].map(NodeId), |_| late, tracker());
         let explorer = explorer.sometimes("the client receives the count", move |view| {
             view.clients().highest == count
         });
-        explorer.with_wakes(wakes).run().unwrap().holds()
+        setup(explorer).run().unwrap().never.is_empty()
     };
-    assert!(!receives(1, 0, 0) && receives(1, 1, 0) && receives(2, 1, 0));
-    assert!(!receives(1, 1, 1), "only another node may time out");
+    assert!(!receives(1, |explorer| explorer.with_wakes(0)));
+    assert!(receives(1, |explorer| explorer.with_wakes_only_at([NodeId(0)])));
+    assert!(receives(2, |explorer| explorer.with_wakes(1)));
+    assert!(!receives(1, |explorer| explorer.with_wakes_only_at([NodeId(1)])));
 }
 
 #[test]
 fn crash_explores_every_record_prefix() {
     let doubles = Config { doubles: true, ..CORRECT };
     let requests = Requests::new([(NodeId(0), ())]);
-    let mut explorer = Explorer::<Counter, _>::new([NodeId(0)], |_| doubles, requests)
-        .with_slow_disks()
-        .with_crashes(1);
+    let mut explorer =
+        Explorer::<Counter, _>::new([NodeId(0)], |_| doubles, requests).with_crashes(1);
     for left in 0..=2 {
         explorer = explorer.sometimes(format!("{left} records are left"), move |view| {
             let is_issued = view.clients().open().is_empty();

@@ -2,6 +2,7 @@
 
 #[cfg(feature = "checker")]
 mod diagram;
+mod failover;
 mod faults;
 mod livelock;
 mod paxos;
@@ -10,4 +11,5 @@ mod rules;
 mod scripts;
 mod time;
 mod two_phase;
+mod untested;
 mod weaken;

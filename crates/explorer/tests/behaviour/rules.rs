@@ -224,7 +224,8 @@ fn events_change_enabled_requests() {
         .at_rest("the client has a response", |view| view.clients().has_response)
         .run()
         .unwrap();
-    assert!(explored.holds(), "{explored:?}");
+    assert!(explored.violation.is_none(), "{explored:?}");
+    assert_eq!(explored.doubts(), ["a request to the unknown node n9 was never delivered"]);
     // One state before the request and one after it. The node ignores its own message.
     assert_eq!(explored.counts.states, 2);
 }

@@ -116,8 +116,8 @@ fn concurrent_operations_take_any_order() {
 #[test]
 fn wrong_responses_have_shortest_traces() {
     assert_violates(Mode::RespondsEarly, "linearizability", 2);
-    assert_violates(Mode::RejectsButExecutes, "linearizability", 4);
-    assert_violates(Mode::RespondsTwice, "contradiction", 3);
+    assert_violates(Mode::RejectsButExecutes, "linearizability", 5);
+    assert_violates(Mode::RespondsTwice, "contradiction", 4);
 }
 
 #[test]

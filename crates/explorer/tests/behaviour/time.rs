@@ -100,6 +100,20 @@ enum Draw {
     Timeout,
     /// A random 64-bit ID, which is emitted to the client.
     Id,
+    /// A number that is stored for a later step.
+    Stored,
+    /// A number of which only one value in the middle has an effect.
+    Rare,
+    /// Two randomized timeouts, of which the second replaces the first.
+    TimeoutTwice,
+    /// A randomized timeout, and a stored number from the same range.
+    TimeoutAndStored,
+}
+
+impl Chooser {
+    fn set_timer(&mut self, cx: &mut Context<'_, Self>) {
+        self.deadline = Some(cx.now().plus_nanos(1_000 + cx.choose(100)));
+    }
 }
 
 impl Process for Chooser {
@@ -113,9 +127,18 @@ impl Process for Chooser {
             (Input::Start, Draw::CoinAtStart) | (Input::Request(()), Draw::Coin) => {
                 self.chosen = cx.choose(2);
             }
-            (Input::Request(()), Draw::Timeout) => {
-                self.deadline = Some(cx.now().plus_nanos(1_000 + cx.choose(1_000)));
+            (Input::Request(()), Draw::Timeout) => self.set_timer(cx),
+            (Input::Request(()), Draw::TimeoutTwice) => {
+                self.set_timer(cx);
+                self.set_timer(cx);
             }
+            (Input::Request(()), Draw::TimeoutAndStored) => {
+                self.set_timer(cx);
+                self.chosen = cx.choose(100);
+            }
+            (Input::Request(()), Draw::Stored) => self.chosen = cx.choose(100),
+            (Input::Request(()), Draw::Rare) => self.chosen = u64::from(cx.choose(100) == 42),
+            (Input::Wake, _) => self.deadline = None,
             (Input::Request(()), Draw::Id) => {
                 let id = cx.choose(u64::MAX);
                 cx.emit(id);
@@ -165,6 +188,12 @@ fn large_choice_is_reported_unless_timeout() {
     assert_eq!(doubts(Draw::Timeout), [""; 0]);
     let expected = "n0 chooses one of 18446744073709551615 numbers, and only the first was tried";
     assert_eq!(doubts(Draw::Id), [expected]);
+
+    assert_eq!(doubts(Draw::TimeoutTwice), [""; 0]);
+    for draw in [Draw::Stored, Draw::Rare, Draw::TimeoutAndStored] {
+        let expected = "n0 chooses one of 100 numbers, and only the first was tried";
+        assert_eq!(doubts(draw), [expected], "{draw:?}");
+    }
 }
 
 /// Persists each request in a log.
@@ -204,7 +233,6 @@ fn search_starts_from_initial_records() {
     let explorer = Explorer::<WordLog, _>::new([1, 2].map(NodeId), |_| (), clients)
         .with_disk(NodeId(2), ["one", "two"])
         .with_crashes(1)
-        .with_slow_disks()
         .always("initial records survive", |view| {
             let words = &view.process(NodeId(2)).unwrap().0;
             words.starts_with(&["one", "two"]) && view.process(NodeId(1)).unwrap().0.is_empty()

@@ -35,6 +35,7 @@ fn states(explored: &Explored<Raft<u64>>) -> usize {
 fn two_elections_are_safe() {
     let explored = cluster(3, 1)
         .with_wakes(2)
+        .with_fast_disks()
         .sometimes("two nodes lead, in two terms", |view| {
             let leads = |(_, raft): &(NodeId, &Raft<u64>)| raft.role() == Role::Leader;
             view.nodes().filter(leads).count() == 2
@@ -52,7 +53,6 @@ fn crash_with_slow_disks_is_safe() {
     let explored = cluster(3, 1)
         .with_wakes(1)
         .with_crashes(1)
-        .with_slow_disks()
         .sometimes("a command is committed", |view| {
             view.nodes().any(|(_, raft)| raft.commit_index() >= Index(2))
         })
@@ -67,6 +67,7 @@ fn log_catch_up_is_safe() {
     let explored = cluster(3, 1)
         .with_wakes(2)
         .with_crashes(1)
+        .with_fast_disks()
         .sometimes("the second candidate fetches a command from a peer", |view| {
             let is_catch_up =
                 |it: &Envelope<Message<u64>>| matches!(it.message, Message::CatchUpReply { .. });

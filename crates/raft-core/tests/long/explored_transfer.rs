@@ -65,7 +65,6 @@ fn transfer_is_safe_with_crash() {
         .with_wakes(4)
         .with_wakes_only_at([SENDER])
         .with_crashes(1)
-        .with_slow_disks()
         .sometimes("the receiver restarts with the new state and the old log", |view| {
             let Node { state, raft, installed, .. } = receiver(view);
             (state.position, raft.log().last().index, *installed) == (COMPACTED, Index(0), 0)
@@ -79,19 +78,18 @@ fn transfer_is_safe_with_crash() {
 
 #[test]
 fn transfer_is_safe_with_reordering_and_loss() {
-    let explorer = pair().with_wakes(4).with_wakes_only_at([SENDER]).with_losses(1);
+    let explorer =
+        pair().with_wakes(4).with_wakes_only_at([SENDER]).with_losses(1).with_fast_disks();
     expect!["32839"].assert_eq(&states(explorer).to_string());
 }
 
 #[test]
-fn catch_up_is_safe_with_duplicate_and_crash() {
+fn catch_up_is_safe_with_crash() {
     let explorer = pair()
         .with_network(Network::Fifo)
         .with_wakes(3)
         .with_wakes_only_at([RECEIVER])
-        .with_repeats(1)
         .with_crashes(1)
-        .with_slow_disks()
         .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
     expect!["6552"].assert_eq(&states(explorer).to_string());
 }

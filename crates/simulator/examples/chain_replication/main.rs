@@ -44,7 +44,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let script = [(HEAD, Write(1)), (HEAD, Read), (TAIL, Read)];
         let model =
             Explorer::<Chain, _>::linearizable(&configs, &REGISTER, script, Request, outcome_of);
-        let explored = model.with_crashes(1).with_slow_disks().run()?;
+        let explored = model.with_crashes(1).run()?;
         println!("{explored}\n");
         assert_eq!(explored.holds(), configs == fixed);
     }

@@ -41,6 +41,9 @@ fn explore(configs: &[Config], transfers: &[(u32, u32, u64)], initiators: &[u32]
 
     let explored = Explorer::<Node, _>::new(node_ids(nodes as u32), config, workload)
         .with_network(Network::Fifo)
+        // A timeout would abort the snapshot.
+        .with_wakes(0)
+        .with_fast_disks()
         // Allowing a pause triples the state count without changing the result.
         .with_pauses(0)
         .every_event("a snapshot is a consistent cut with all money", move |view, _, event| {

@@ -104,7 +104,9 @@ fn explore(always_write_back: bool) -> (usize, BTreeSet<Vec<Entry>>) {
 
     let explored = Explorer::<Store, _>::new([0, 1, 2].map(NodeId), config, Workload::default())
         // Timers only trigger retransmissions, and any message can already be delayed.
+        .with_wakes(0)
         .with_pauses(0)
+        .with_fast_disks()
         .always("every history is linearizable", move |view| {
             let Workload(history) = view.clients();
             seen.borrow().contains(history) || {

@@ -171,7 +171,7 @@ fn explorer_conforms() {
         let request = |id, ()| P::request(id);
         let model =
             Explorer::<P, _>::linearizable(&configs, &MODEL, [(NODE, ())], request, outcome_of::<P>);
-        let mut explored = model.with_wakes(1).with_crashes(1).with_slow_disks().run().unwrap();
+        let mut explored = model.with_wakes(1).with_crashes(1).run().unwrap();
 
         // The 24 random bits of `Fifo`'s incarnation cannot be enumerated.
         explored.untried.retain(|untried| untried.choices != 1 << 24);

@@ -105,7 +105,7 @@ impl Run {
         });
         let faults = [
             Some(format!("{nodes} node{}", if nodes == 1 { "" } else { "s" })),
-            count(wakes, timeout, &format!("{timeout}s")),
+            count(wakes, timeout, &format!("{timeout}s")).or(Some(format!("no {timeout}s"))),
             count(pauses, "pause", "pauses"),
             count(losses, "lost message", "lost messages"),
             count(repeats, duplicate, &format!("{duplicate}s")),
@@ -220,8 +220,8 @@ where
         .with_losses(bounds.losses)
         .with_repeats(bounds.repeats)
         .with_crashes(bounds.crashes);
-    if bounds.has_slow_disks {
-        explorer = explorer.with_slow_disks();
+    if !bounds.has_slow_disks {
+        explorer = explorer.with_fast_disks();
     }
     if let Some(node) = bounds.crashing {
         explorer = explorer.with_crashes_only_at([NodeId(node)]);

@@ -1,0 +1,94 @@
+//! Timeouts under the default budget, with a failover that splits the brain
+//! (fly-apps/postgres-flex#55).
+
+use core::convert::Infallible;
+use core::time::Duration;
+
+use explorer::{Explorer, StopReason};
+use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+
+const PRIMARY: NodeId = NodeId(0);
+const STANDBY: NodeId = NodeId(1);
+const INTERVAL: Duration = Duration::from_secs(30);
+
+/// The standby promotes itself after `misses_max` intervals without a heartbeat, and nothing fences
+/// the primary.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Node {
+    id: NodeId,
+    misses: u8,
+    misses_max: u8,
+    due: Option<Time>,
+}
+
+impl Process for Node {
+    type Message = ();
+    type Request = ();
+    type Event = ();
+    type Record = ();
+
+    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        match input {
+            _ if self.id == PRIMARY => cx.send(STANDBY, ()),
+            Input::Wake => self.misses += 1,
+            _ => self.misses = 0,
+        }
+        self.due = Some(cx.now() + INTERVAL);
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.due
+    }
+}
+
+impl Recover for Node {
+    type Config = (NodeId, u8);
+    type Error = Infallible;
+
+    fn recover(&(id, misses_max): &(NodeId, u8), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
+        Ok(Self { id, misses: 0, misses_max, due: None })
+    }
+}
+
+fn failover(misses_max: u8) -> Explorer<Node> {
+    Explorer::<Node>::new([PRIMARY, STANDBY], |id| (id, misses_max), ())
+        .always("one primary", |view| view.nodes().all(|(_, node)| node.misses < node.misses_max))
+}
+
+#[test]
+fn default_timeouts_split_the_brain() {
+    for misses in [1, 3, 10] {
+        let explored = failover(misses).run().unwrap();
+        assert_eq!(explored.budgets.wakes, misses);
+        assert_eq!(explored.violation.expect("two primaries").way.len(), usize::from(misses));
+    }
+}
+
+#[test]
+fn explicit_budget_is_kept_and_printed() {
+    let explored = failover(1).with_wakes(0).run().unwrap();
+    assert!(explored.holds());
+    let expected = "\nbudgets: 0 timeouts, 1 pause, 0 crashes, 0 losses, 0 duplicates; \
+                    unordered network, slow disks";
+    assert!(explored.to_string().ends_with(expected), "{explored}");
+
+    let explored = failover(2).with_wakes(1).with_wakes_only_at([STANDBY]).run().unwrap();
+    assert!(explored.holds() && explored.to_string().contains("1 timeout at n1, "), "{explored}");
+}
+
+#[test]
+fn periodic_timer_holds_with_last_complete_budget() {
+    let explored = failover(u8::MAX).with_wakes_only_at([STANDBY]).run().unwrap();
+    assert!(explored.holds() && explored.budgets.wakes == 16, "{explored}");
+
+    let explored = failover(u8::MAX).with_states_max(200).run().unwrap();
+    assert!(explored.holds() && (2..16).contains(&explored.budgets.wakes), "{explored}");
+    let fixed = failover(u8::MAX).with_wakes(explored.budgets.wakes).run().unwrap();
+    assert_eq!(explored.counts, fixed.counts);
+}
+
+#[test]
+fn incomplete_first_round_is_inconclusive() {
+    let explored = failover(u8::MAX).with_states_max(2).run().unwrap();
+    assert_eq!((explored.stop_reason, explored.budgets.wakes), (StopReason::StatesMax, 1));
+}
