@@ -20,11 +20,11 @@
 //!
 //! # Warm runs
 //!
-//! A node may serve an observation only from a cache. So if the observation leaves the model's state
-//! unchanged, each case also has a *warm* run, which starts after one observation at each node. If
-//! that run is not linearizable, it replaces the finding of the *cold* run. Nothing else counts:
-//! neither its latencies, nor a request without a response. A cache may expire within the settling
-//! time, so a warm run also observes as soon as the update has returned.
+//! A node may serve an observation only from a cache. So each case also has *warm* runs, which start
+//! after observations at each node, and after a write at the observer's node. If such a run is not
+//! linearizable, it replaces the finding of the *cold* run. Nothing else counts: neither its
+//! latencies, nor a request without a response. A cache may expire within the settling time, so a
+//! warm run also observes as soon as the update has returned.
 //!
 //! # Controls
 //!
@@ -36,22 +36,21 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
-use objects::{
-    Completion, Model, Moment, Operation as Recorded, ProcessId, Verdict, check_every_order,
-};
+use objects::{Completion, Moment, Operation as Recorded, ProcessId, Verdict, check_every_order};
 use transport::{NodeId, Time};
 
 use crate::client::{Client, Reply};
-use crate::evidence::{Answered, Splice};
+use crate::evidence::{Answered, Case, Control, ControlKind, Finding, Refutation, Splice};
+use crate::shape::index;
 use crate::subject::{InputOf, OutputOf};
+use crate::warm::WarmStarts;
 use crate::{CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness, splits};
 
 /// Shows that the subject is not both linearizable and available when `side` is partitioned from
 /// the other nodes.
 ///
-/// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them. A
-/// read-only observation doubles that: each placement is also run after one at every node, which
-/// reveals stale caches.
+/// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them. Each
+/// placement is repeated up to twice with filled caches.
 ///
 /// # Errors
 ///
@@ -90,109 +89,10 @@ pub fn refute<S: Subject>(
 /// ```
 pub struct Adversary<'s, S: Subject> {
     base: Harness<'s, S>,
-    /// The start of the warm runs, if they apply.
-    warm: Option<Harness<'s, S>>,
+    warm: WarmStarts<'s, S>,
 }
 
-/// The adversary's findings for one split of the nodes into two sides.
-///
-/// ```
-/// # use cap_model::{Settings, Side, refute, sample::SampleStore};
-/// # use cap_model::transport::NodeId;
-/// let refutation =
-///     refute(&SampleStore::local(2)?, Side::of([NodeId(0)])?, &Settings::default())?;
-/// assert_eq!(refutation.witnesses(), 2);
-/// # Ok::<(), cap_model::CapError>(())
-/// ```
-#[derive(Clone, Debug)]
-pub struct Refutation<M: Model> {
-    /// One side of the split. The remaining nodes form the other.
-    pub side: Side,
-    /// Every placement of the two clients, with the update on either side.
-    pub cases: Vec<Case<M>>,
-}
-
-/// The result for one placement of the two clients.
-///
-/// ```
-/// # use cap_model::{Settings, Side, refute, sample::SampleStore};
-/// # use cap_model::transport::NodeId;
-/// # let subject = SampleStore::local(2)?;
-/// let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
-/// let case = &refutation.cases[1]; // the reverse placement
-/// assert_eq!((case.update_at, case.observe_at), (NodeId(1), NodeId(0)));
-/// # Ok::<(), cap_model::CapError>(())
-/// ```
-#[derive(Clone, Debug)]
-pub struct Case<M: Model> {
-    /// The node of the update's client.
-    pub update_at: NodeId,
-    /// The node of the observation's client.
-    pub observe_at: NodeId,
-    /// The result.
-    pub finding: Finding<M>,
-}
-
-/// The verdict on an update and a subsequent observation.
-#[derive(Clone, Debug)]
-pub enum Finding<M: Model> {
-    /// One operation got no response, or the history is not linearizable.
-    Witness(Witness<M>),
-    /// Both operations completed, and the history is linearizable. Across a split, this means that
-    /// they do not conflict.
-    Clear {
-        /// The update.
-        update: Answered<M::Output>,
-        /// The observation.
-        observe: Answered<M::Output>,
-    },
-    /// There is no verdict.
-    Inconclusive(CapError),
-}
-
-/// A control experiment: a case to which the theorem does not apply, so it must yield no witness.
-///
-/// ```
-/// # use cap_model::evidence::ControlKind;
-/// # use cap_model::sample::SampleStore;
-/// # use cap_model::{Adversary, Settings};
-/// # let subject = SampleStore::majority(1)?;
-/// let controls = Adversary::new(&subject, &Settings::default())?.controls()?;
-/// assert!(matches!(controls[0].kind, ControlKind::OneNode));
-/// assert!(controls[0].finding.is_clear());
-/// # Ok::<(), cap_model::CapError>(())
-/// ```
-#[derive(Clone, Debug)]
-pub struct Control<M: Model> {
-    /// The reason why the theorem does not apply.
-    pub kind: ControlKind,
-    /// The node of the update's client.
-    pub update_at: NodeId,
-    /// The node of the observation's client.
-    pub observe_at: NodeId,
-    /// The result.
-    pub finding: Finding<M>,
-}
-
-/// The reason why the theorem does not apply.
-///
-/// ```
-/// assert_eq!(cap_model::evidence::ControlKind::NoPartition.to_string(), "no partition");
-/// ```
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub enum ControlKind {
-    /// There is only one node.
-    OneNode,
-    /// No link is cut.
-    NoPartition,
-    /// Both clients are on this side of a split, where the subject guarantees availability.
-    ServedSide(Side),
-    /// Messages across the split are delayed within a known bound, and none is lost. This is the
-    /// positive result for partially synchronous networks.
-    BoundedDelay(Side),
-}
-
-/// Whether a run begins after one observation at each node.
+/// Whether a run begins at a warm start.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Caches {
     Cold,
@@ -207,7 +107,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// The cluster does not reach a steady state, or exceeds a limit.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let base = Harness::steady(subject, settings)?;
-        let warm = crate::client::warm_up(&base);
+        let warm = WarmStarts::new(&base);
         Ok(Self { base, warm })
     }
 
@@ -217,9 +117,27 @@ impl<'s, S: Subject> Adversary<'s, S> {
         &self.base
     }
 
-    /// The cluster after an observation at each node, if warm runs apply.
+    /// The cluster after observations at each node, if that start applies.
     pub(crate) const fn warm(&self) -> Option<&Harness<'s, S>> {
-        self.warm.as_ref()
+        self.warm.read.as_ref()
+    }
+
+    /// The cluster after observations at each node, or else the cold one.
+    pub(crate) fn warmest(&self) -> &Harness<'s, S> {
+        self.warm().unwrap_or(&self.base)
+    }
+
+    /// The cluster after a write at `node`, if that start applies.
+    pub(crate) fn written_at(&self, node: NodeId) -> Option<&Harness<'s, S>> {
+        self.warm.written.get(index(node))?.as_ref()
+    }
+
+    /// Every warm start, with the nodes whose caches it fills.
+    pub(crate) fn warm_starts(&self) -> impl Iterator<Item = (&Harness<'s, S>, Side)> {
+        let all = Side::EMPTY.complement(self.base.shape().nodes());
+        let written = |node| Some((self.written_at(node)?, Client::sticky(node).reach));
+        let read = self.warm().map(|start| (start, all));
+        read.into_iter().chain(all.nodes().filter_map(written))
     }
 
     /// Runs the construction on one split.
@@ -228,20 +146,30 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ///
     /// `side` is empty, or is not a proper subset of the nodes.
     pub fn refute(&self, side: Side) -> Result<Refutation<S::Model>, CapError> {
-        let mut cases = self.run_cases(&self.base, Caches::Cold, side)?;
-        if let Some(warm) = &self.warm {
-            for (case, warm) in cases.iter_mut().zip(self.run_cases(warm, Caches::Warm, side)?) {
+        let all = Side::all(self.base.shape().nodes())?;
+        let mut cases = self.run_cases(&self.base, Caches::Cold, side, all)?;
+
+        for (start, observers) in self.warm_starts() {
+            if cases.iter().all(|case| case.finding.is_stale()) {
+                break;
+            }
+            let observed = cases.iter_mut().filter(|case| observers.contains(case.observe_at));
+            for (case, warm) in
+                observed.zip(self.run_cases(start, Caches::Warm, side, observers)?)
+            {
                 case.finding.replace_if_stale(warm.finding);
             }
         }
         Ok(Refutation { side, cases })
     }
 
+    /// Runs the cases whose observation is at one of the `observers`.
     fn run_cases(
         &self,
         start: &Harness<'s, S>,
         caches: Caches,
         side: Side,
+        observers: Side,
     ) -> Result<Vec<Case<S::Model>>, CapError> {
         let nodes = start.shape().nodes();
         let mut cut = start.clone();
@@ -249,23 +177,27 @@ impl<'s, S: Subject> Adversary<'s, S> {
 
         let mut cases = Vec::new();
         for update_side in [side, side.complement(nodes)] {
-            for update_at in update_side.nodes() {
-                self.refute_from(&cut, caches, update_at, update_side, &mut cases);
+            if update_side.includes(observers) {
+                continue;
+            }
+            for home in update_side.nodes() {
+                let client = Client { home, reach: update_side };
+                self.refute_from(&cut, caches, client, observers, &mut cases);
             }
         }
         Ok(cases)
     }
 
-    /// Adds one case per observer on the other side, for the updating client at `home`.
+    /// Adds one case per observer on the other side, for the updating `client`.
     fn refute_from(
         &self,
         cut: &Harness<'s, S>,
         caches: Caches,
-        home: NodeId,
-        reach: Side,
+        client: Client,
+        observers: Side,
         cases: &mut Vec<Case<S::Model>>,
     ) {
-        let client = Client { home, reach };
+        let Client { home, reach } = client;
         let mut alone = cut.clone();
         alone.keep_only(reach);
 
@@ -273,7 +205,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let update = client.execute(&mut alone, Operation::Update);
 
         let observe_side = reach.complement(cut.shape().nodes());
-        for observe_at in observe_side.nodes() {
+        for observe_at in observe_side.nodes().filter(|&node| observers.contains(node)) {
             let observer = Client { home: observe_at, reach: observe_side };
             let finding = match &update {
                 Err(error) => Finding::Inconclusive(error.clone()),
@@ -401,8 +333,10 @@ impl<'s, S: Subject> Adversary<'s, S> {
         };
 
         let mut controls = run(&self.base);
-        for (control, warm) in controls.iter_mut().zip(self.warm.iter().flat_map(run)) {
-            control.finding.replace_if_stale(warm.finding);
+        for (start, _) in self.warm_starts() {
+            for (control, warm) in controls.iter_mut().zip(run(start)) {
+                control.finding.replace_if_stale(warm.finding);
+            }
         }
         Ok(controls)
     }
@@ -419,12 +353,17 @@ impl<'s, S: Subject> Adversary<'s, S> {
         for update_at in reach.nodes() {
             let client = Client { home: update_at, reach };
             let mut updated = start.clone();
-            let update = client.execute(&mut updated, Operation::Update);
+            let update = client.execute(&mut updated, Operation::Update).and_then(|reply| {
+                if let Ok(update) = &reply {
+                    updated.run_until(update.at.plus_nanos(settle_ns.max(1)))?;
+                }
+                Ok(reply)
+            });
 
             for observe_at in reach.nodes() {
                 let observer = Client { home: observe_at, reach };
                 let finding = self
-                    .run_control(&updated, &update, observer, settle_ns)
+                    .run_control(&updated, &update, observer)
                     .unwrap_or_else(Finding::Inconclusive);
                 controls.push(Control { kind, update_at, observe_at, finding });
             }
@@ -438,7 +377,6 @@ impl<'s, S: Subject> Adversary<'s, S> {
         updated: &Harness<'s, S>,
         update: &Result<Reply<S>, CapError>,
         observer: Client,
-        settle_ns: u64,
     ) -> Result<Finding<S::Model>, CapError> {
         let update = match update {
             Err(error) => return Err(error.clone()),
@@ -448,9 +386,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
             Ok(Ok(update)) => update.clone(),
         };
 
-        let mut after = updated.clone();
-        after.run_until(update.at.plus_nanos(settle_ns.max(1)))?;
-        match observer.execute(&mut after, Operation::Observe)? {
+        match observer.execute(&mut updated.clone(), Operation::Observe)? {
             Err(unanswered) => Ok(Finding::Witness(Witness::Unavailable(unanswered))),
             Ok(observe) => self.check_history(update, observe, 0),
         }
@@ -527,60 +463,6 @@ fn compare_traces<S: Subject>(
 
 const fn nondeterminism_error(node: NodeId) -> CapError {
     CapError::NotRepeated { node, step: 0 }
-}
-
-impl<M: Model> Refutation<M> {
-    /// Whether every placement of the two clients has a witness.
-    #[must_use]
-    pub fn is_refuted(&self) -> bool {
-        !self.cases.is_empty() && self.witnesses() == self.cases.len()
-    }
-
-    /// The number of placements with a witness.
-    #[must_use]
-    pub fn witnesses(&self) -> usize {
-        let witnesses = self.cases.iter().filter_map(|case| case.finding.witness());
-        witnesses.count()
-    }
-}
-
-impl<M: Model> Finding<M> {
-    /// The witness, if there is one.
-    #[must_use]
-    pub const fn witness(&self) -> Option<&Witness<M>> {
-        match self {
-            Self::Witness(witness) => Some(witness),
-            Self::Clear { .. } | Self::Inconclusive(_) => None,
-        }
-    }
-
-    /// Whether both operations completed with a linearizable history.
-    #[must_use]
-    pub const fn is_clear(&self) -> bool {
-        matches!(self, Self::Clear { .. })
-    }
-
-    /// Takes the finding of a warm run, if only that one is not linearizable.
-    fn replace_if_stale(&mut self, warm: Self) {
-        if warm.is_stale() && !self.is_stale() {
-            *self = warm;
-        }
-    }
-
-    const fn is_stale(&self) -> bool {
-        matches!(self, Self::Witness(Witness::NotLinearizable(_)))
-    }
-}
-
-impl fmt::Display for ControlKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::OneNode => f.write_str("one node"),
-            Self::NoPartition => f.write_str("no partition"),
-            Self::ServedSide(side) => write!(f, "both clients in {side}"),
-            Self::BoundedDelay(side) => write!(f, "slow but bounded around {side}"),
-        }
-    }
 }
 
 impl<S: Subject> fmt::Debug for Adversary<'_, S> {

@@ -19,7 +19,6 @@
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use objects::Model;
 use transport::{NodeId, RequestId, Time};
 
 use crate::evidence::{Answered, NodeAttempts, Outcome, Unanswered};
@@ -85,29 +84,6 @@ pub(crate) fn prepare_without<S: Subject>(
     let home = reach.nodes().next().unwrap_or(node);
     // If the isolated node was the leader, the others first elect a new one.
     Client { home, reach }.prepare(harness)
-}
-
-/// Returns the cluster after one observation at each node, which may have filled caches. Returns
-/// `None` if an observation changes the model's state, because a later history would lack it.
-pub(crate) fn warm_up<'s, S: Subject>(cold: &Harness<'s, S>) -> Option<Harness<'s, S>> {
-    let model = cold.subject().model();
-    let input = cold.subject().input(Operation::Observe);
-    let initial = model.initial(&model.key(&input));
-
-    let mut warm = None;
-    for node in (0..cold.shape().nodes()).map(NodeId) {
-        // An unanswered observation is undone, so that it neither lingers nor lets caches expire.
-        let mut next = warm.as_ref().unwrap_or(cold).clone();
-        let Ok(Ok(observed)) = Client::sticky(node).execute(&mut next, Operation::Observe) else {
-            continue;
-        };
-        if model.step(&initial, &input, Some(&observed.output))? != initial {
-            return None;
-        }
-        next.renew_budget();
-        warm = Some(next);
-    }
-    warm
 }
 
 fn preparation_error(detail: alloc::string::String) -> CapError {

@@ -18,6 +18,7 @@
 //! complete.
 
 mod node;
+mod requests;
 mod rng;
 mod trace;
 
@@ -28,9 +29,10 @@ use alloc::vec::Vec;
 use transport::{Input, NodeId, Process, RequestId, Time, Token};
 
 use crate::shape::index;
-use crate::subject::{EventOf, Invocation, Operation, OperationResult, OutputOf, RequestOf};
+use crate::subject::{EventOf, OperationResult, OutputOf};
 use crate::{CapError, Settings, Shape, Side, Subject};
-use node::{Node, Release};
+use node::{Node, Release, WAKE_WEIGHT};
+use requests::Request;
 pub(crate) use trace::Step;
 
 /// The test harness: a deterministic cluster of the subject `S` in virtual time. A clone is an
@@ -96,19 +98,6 @@ pub struct Answer<O> {
 enum Scheduled<P: Process> {
     Arrival { from: NodeId, to: NodeId, message: P::Message },
     Durable { node: NodeId, token: Token },
-}
-
-#[derive(Clone, Copy)]
-struct Request {
-    node: NodeId,
-    operation: Operation,
-    is_answered: bool,
-}
-
-/// The first request ID of an operation. Each operation has its own range, so that a client's IDs
-/// do not depend on the requests of the other client.
-const fn first_id(operation: Operation) -> u64 {
-    (operation as u64) << 32
 }
 
 impl<'s, S: Subject> Harness<'s, S> {
@@ -198,8 +187,18 @@ impl<'s, S: Subject> Harness<'s, S> {
             Scheduled::Arrival { from, to, .. } => shape.works(*from, *to),
             Scheduled::Durable { .. } => true,
         });
+        self.nodes.iter_mut().for_each(|node| node.wakes = 0);
         self.renew_budget();
         Ok(())
+    }
+
+    /// Allows each node `more` wakes, or as many as it lacks to `total` in this partition. Its
+    /// further timers are postponed until the next call. A wake without an effect counts as an
+    /// eighth.
+    pub(crate) fn ration_wakes(&mut self, total: u64, more: u64) {
+        for node in &mut self.nodes {
+            node.wakes_max = (total * WAKE_WEIGHT).max(node.wakes + more * WAKE_WEIGHT);
+        }
     }
 
     /// Allows another `events_max` inputs.
@@ -270,34 +269,6 @@ impl<'s, S: Subject> Harness<'s, S> {
             delay_ns = delay_ns.saturating_add(extra_ns);
         }
         delay_ns
-    }
-
-    /// Submits a client request to `node`, and returns its ID.
-    ///
-    /// # Errors
-    ///
-    /// The node is unknown, a limit is exceeded, or the process violates the contract.
-    pub fn request(&mut self, operation: Operation, node: NodeId) -> Result<RequestId, CapError> {
-        if node.0 >= self.shape.nodes() {
-            let nodes = self.shape.nodes();
-            return Err(CapError::UnknownNode { node, nodes });
-        }
-
-        let first = RequestId(first_id(operation));
-        let last = RequestId(first_id(operation) | u64::from(u32::MAX));
-        let newest = self.requests.range(first..=last).next_back();
-        let id = newest.map_or(first, |(id, _)| RequestId(id.0.saturating_add(1)));
-        let request = Request { node, operation, is_answered: false };
-        self.requests.insert(id, request);
-
-        let request: RequestOf<S> = self.subject.request(&Invocation {
-            operation,
-            id,
-            node,
-            prepared: self.prepared.as_ref(),
-        });
-        self.input(node, Input::Request(request))?;
-        Ok(id)
     }
 
     /// Processes the next event that is due by `until`. If there is none, it advances the time to
@@ -395,11 +366,31 @@ impl<'s, S: Subject> Harness<'s, S> {
         trace.and_then(|node| node.trace.as_deref()).unwrap_or(&[])
     }
 
+    /// Whether any node has made a random choice.
+    pub(crate) fn has_chosen(&self) -> bool {
+        self.nodes.iter().any(|node| node.has_chosen(self.settings.seed))
+    }
+
+    /// The armed timers with their nodes, including the postponed ones.
+    pub(crate) fn deadlines(&self) -> impl Iterator<Item = (Time, NodeId)> {
+        let timers = (0..).map(NodeId).zip(&self.nodes);
+        timers.filter_map(|(id, node)| Some((node.deadline()?, id)))
+    }
+
     /// The first timer that is due, with its node. A timer in the past is due now.
     fn next_timer(&self) -> Option<(Time, NodeId)> {
-        let timers = (0..).map(NodeId).zip(&self.nodes);
-        let armed = timers.filter_map(|(id, node)| Some((node.deadline()?.max(self.now), id)));
-        armed.min()
+        let mut first: Option<(Time, NodeId)> = None;
+        for node in &self.nodes {
+            if node.wakes < node.wakes_max
+                && let Some(deadline) = node.deadline()
+            {
+                let due = deadline.max(self.now);
+                if first.is_none_or(|(earliest, _)| due < earliest) {
+                    first = Some((due, node.id));
+                }
+            }
+        }
+        first
     }
 
     /// Steps one node, and executes the effects that it releases.
@@ -455,37 +446,6 @@ impl<'s, S: Subject> Harness<'s, S> {
         }
         self.queue.insert((at, self.scheduled), entry);
         self.scheduled = self.scheduled.saturating_add(1);
-        Ok(())
-    }
-
-    fn record_event(&mut self, node: NodeId, event: EventOf<S>) -> Result<(), CapError> {
-        let Some((id, heard)) = self.subject.hear(&event) else {
-            return Ok(());
-        };
-
-        // The contract allows exactly one final event, from the node that received the request.
-        let request = self.requests.get_mut(&id).filter(|state| state.node == node);
-        let Some(state) = request else {
-            return Err(CapError::AnsweredUnasked { node, request: id });
-        };
-        if state.is_answered {
-            return Err(CapError::AnsweredTwice { node, request: id });
-        }
-        state.is_answered = true;
-
-        // An ordinary successful response also completes a preparation.
-        let heard = match heard {
-            OperationResult::Answered(_) if state.operation == Operation::Prepare => {
-                OperationResult::Prepared
-            }
-            heard => heard,
-        };
-        if matches!(heard, OperationResult::Prepared) {
-            self.prepared = Some(event);
-        }
-
-        let at = self.now;
-        self.answers.push(Answer { id, node, at, heard });
         Ok(())
     }
 }

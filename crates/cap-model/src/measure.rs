@@ -16,19 +16,29 @@
 //!    returns.
 //! 5. A [lagging](Shape::lagging) node is isolated beforehand, so that it misses another client's
 //!    *preparation*: a setup operation, such as opening a session.
-//! 6. If the observation is read-only, the pairs are repeated after one at each node, which may
-//!    have filled caches. A pair keeps its worse result. Availability and latency are those of the
-//!    first run.
+//! 6. The pairs are repeated with filled caches. A pair keeps its worst result. Availability and
+//!    latency are those of the first run.
+//! 7. The partition lasts until the timers have fired. If one side cannot reach another, its
+//!    earliest update is paired with an observation there at any later time. If links are missing
+//!    within a side, the pairs are repeated after a minute and at the end, provided that other
+//!    nodes respond by then.
+//! 8. For the [`Row`]s, a client also tries the other nodes of its side.
+//! 9. All this is repeated for each of `Settings::seeds`, unless no node made a random choice.
+
+mod table;
+pub use table::Row;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use objects::Model;
-use transport::NodeId;
+use transport::{NodeId, Time};
 
 use crate::client::Client;
 use crate::evidence::{Answered, Finding, Splice, Unanswered};
+use crate::long_partition::{partitioned, probe, upstream};
 use crate::subject::OutputOf;
+use crate::timeline::Timeline;
 use crate::{Adversary, CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness};
 
 pub use crate::classification::{Availability, Consistency, Latency};
@@ -36,7 +46,7 @@ pub use crate::classification::{Availability, Consistency, Latency};
 /// The extra delay of a late message, in link delays. It is too short to trigger failure detection.
 const LATE_DELAYS: u64 = 10;
 
-/// The measured behaviour of a subject under one partition shape.
+/// The measured behaviour of a subject under one partition shape. It prints as a table of its rows.
 ///
 /// ```
 /// use cap_model::measure::Availability;
@@ -55,11 +65,16 @@ const LATE_DELAYS: u64 = 10;
 pub struct Measurement<M: Model> {
     /// The shape.
     pub shape: Shape,
-    /// Each operation at each node.
+    /// The number of seeds that were run.
+    pub seeds: u32,
+    /// What the clients of each side see of each operation, over all seeds.
+    pub rows: Vec<Row>,
+    /// Each operation at each node, in the first seed.
     pub trials: Vec<Trial<M::Output>>,
-    /// Each pair of an update and an observation that both completed.
+    /// Each pair of an update and an observation that both completed, with its worst result in any
+    /// seed.
     pub pairs: Vec<Pair<M>>,
-    /// The summary: each operation on each side.
+    /// The classes of the trials and pairs: each operation on each side.
     pub cells: Vec<Cell>,
 }
 
@@ -138,76 +153,203 @@ pub struct Cell {
     pub consistency: Option<Consistency>,
 }
 
-/// The runs of one shape, from a cold or a warm cluster.
-struct Runs<M: Model> {
-    trials: Vec<Trial<M::Output>>,
+/// The runs of one shape with one seed.
+pub(crate) struct Runs<M: Model> {
+    pub(crate) trials: Vec<Trial<M::Output>>,
     /// Sorted by the node of the update, and then by that of the observation.
-    pairs: Vec<Pair<M>>,
+    pub(crate) pairs: Vec<Pair<M>>,
+    /// Whether a node made a random choice before or during a trial.
+    is_random: bool,
 }
 
 impl<S: Subject> Adversary<'_, S> {
-    /// Measures one shape. Cost: up to 4 × nodes trials, and 4 × nodes² pairs.
+    /// Measures what clients see while only the links of `shape` work.
+    ///
+    /// Cost for each seed: a few trials per node and per pair of nodes. A side that does not serve
+    /// an operation also runs twice until its timers have fired.
     ///
     /// # Errors
     ///
-    /// The shape has a different number of nodes; a limit is exceeded; or the process violates the
-    /// contract.
+    /// The shape has a different number of nodes; a limit is exceeded; the process violates the
+    /// contract; or the cluster reaches no steady state with one of the seeds.
     pub fn measure(&self, shape: &Shape) -> Result<Measurement<S::Model>, CapError> {
-        self.measure_with(shape, LATE_DELAYS)
-    }
-
-    /// Like `measure`, with an extra delay of `late_delays` link delays in step 4. Zero skips that
-    /// step.
-    pub(crate) fn measure_with(
-        &self,
-        shape: &Shape,
-        late_delays: u64,
-    ) -> Result<Measurement<S::Model>, CapError> {
-        let Runs { trials, mut pairs } = self.run_shape(self.base(), shape, late_delays)?;
-
-        let warm = self.warm().and_then(|warm| self.run_shape(warm, shape, late_delays).ok());
-        for warm in warm.into_iter().flat_map(|runs| runs.pairs) {
-            let clients = |pair: &Pair<S::Model>| (pair.update_at, pair.observe_at);
-            match pairs.binary_search_by_key(&clients(&warm), clients) {
-                Ok(index) if warm.consistency > pairs[index].consistency => pairs[index] = warm,
-                // Only a warm node serves this observation.
-                Err(index) if warm.evidence.is_some() => pairs.insert(index, warm),
-                _ => {}
-            }
+        let subject = self.base().subject();
+        let settings = self.base().settings();
+        let mut rows = Vec::new();
+        for side in shape.sides() {
+            rows.extend(Operation::BOTH.map(|it| Row::new(side, it, subject.operation_name(it))));
         }
 
-        let cells = summarize(shape, &trials, &pairs, self.base().settings());
-        Ok(Measurement { shape: shape.clone(), trials, pairs, cells })
+        let mut runs = self.measure_seed(shape, &mut rows)?;
+        let seeds = if runs.is_random { settings.seeds.max(1) } else { 1 };
+        for offset in 1..seeds {
+            let seed = settings.seed.wrapping_add(offset.into());
+            let adversary = Adversary::new(subject, &Settings { seed, ..*settings })?;
+            let other = adversary.measure_seed(shape, &mut rows)?;
+            other.pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
+        }
+
+        let Runs { trials, pairs, .. } = runs;
+        let cells = summarize(shape, &trials, &pairs, settings);
+        Ok(Measurement { shape: shape.clone(), seeds, rows, trials, pairs, cells })
     }
 
-    /// Runs steps 2 to 5 from one start.
-    fn run_shape(
+    /// Runs steps 2 to 8, and adds the clients to the rows.
+    fn measure_seed(&self, shape: &Shape, rows: &mut [Row]) -> Result<Runs<S::Model>, CapError> {
+        let mut runs = self.run_seed(shape, LATE_DELAYS)?;
+        self.outlast_between_sides(shape, &mut runs)?;
+        self.outlast_within_sides(shape, &mut runs)?;
+
+        let cut = partitioned(self.base(), shape)?;
+        for row in rows {
+            let Row { side, operation, .. } = *row;
+            row.consistency = row.consistency.max(worst(&runs.pairs, operation, side));
+
+            let is_in_row =
+                |trial: &&Trial<_>| trial.operation == operation && side.contains(trial.node);
+            let trials = runs.trials.iter().filter(is_in_row);
+            let is_served = trials.clone().any(|trial| trial.result.is_ok());
+            for Trial { node, result, .. } in trials {
+                // Other nodes make no difference if none responds, or if the client's own does so
+                // before it would try them.
+                let is_prompt = result.as_ref().is_ok_and(|answered| {
+                    answered.requests == 1 && answered.latency_ns() < cut.settings().timeout_ns
+                });
+                if is_served && !is_prompt {
+                    let client = Client { home: *node, reach: side };
+                    row.count(&client.execute(&mut cut.clone(), operation)?);
+                } else {
+                    row.count(result);
+                }
+            }
+        }
+        Ok(runs)
+    }
+
+    /// Runs steps 2 to 6, with an extra delay of `late_delays` link delays in step 4. Zero skips
+    /// that step.
+    pub(crate) fn run_seed(
         &self,
-        start: &Harness<'_, S>,
         shape: &Shape,
         late_delays: u64,
     ) -> Result<Runs<S::Model>, CapError> {
-        let mut cut = start.clone();
-        if let Some(node) = shape.lagging() {
-            crate::client::prepare_without(&mut cut, node)?;
-        }
-        cut.cut(shape)?;
-
         let all = Side::all(shape.nodes())?;
-        let mut trials = Vec::new();
-        let mut pairs = Vec::new();
-        let mut observers = Side::EMPTY;
+        let mut runs = self.run_pairs(&partitioned(self.base(), shape)?, all, all, late_delays)?;
+
+        let mut updaters = all;
+        for (start, observers) in self.warm_starts() {
+            let cut = partitioned(start, shape)?;
+            let warm = self.run_pairs(&cut, updaters, observers, late_delays)?;
+
+            // The starts after a write differ from the first only in the observer's cache.
+            if observers == all {
+                updaters = warm.responders(Operation::Update);
+            }
+            warm.pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
+        }
+        Ok(runs)
+    }
+
+    /// Runs step 7 for each side and the sides that it cannot reach.
+    fn outlast_between_sides(
+        &self,
+        shape: &Shape,
+        runs: &mut Runs<S::Model>,
+    ) -> Result<(), CapError> {
+        let sides = shape.sides();
+        for &update_side in &sides {
+            let is_known_stale = |observe_side: Side| {
+                runs.pairs.iter().any(|pair| {
+                    pair.consistency == Consistency::Stale
+                        && update_side.contains(pair.update_at)
+                        && observe_side.contains(pair.observe_at)
+                })
+            };
+            let mut others = sides.clone();
+            others.retain(|&it| !upstream(shape, it).includes(update_side) && !is_known_stale(it));
+            if others.is_empty() {
+                continue;
+            }
+
+            for finding in self.outlast(shape, update_side, &others)? {
+                if let Finding::Witness(Witness::NotLinearizable(splice)) = finding {
+                    runs.keep_worst(Pair {
+                        update_at: splice.update.client,
+                        observe_at: splice.observe.client,
+                        consistency: Consistency::Stale,
+                        evidence: Some(splice),
+                    });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs step 7 for a partial partition, in which an update may still reach every node.
+    fn outlast_within_sides(
+        &self,
+        shape: &Shape,
+        runs: &mut Runs<S::Model>,
+    ) -> Result<(), CapError> {
+        let all = Side::all(shape.nodes())?;
+        let lacks_link = |from| {
+            let is_cut_off =
+                |to| !shape.works(from, to) && upstream(shape, shape.side_of(to)).contains(from);
+            all.nodes().any(is_cut_off)
+        };
+        if !all.nodes().any(lacks_link) {
+            return Ok(());
+        }
+
+        // Only a node that does not respond yet can begin to.
+        let mut known = Operation::BOTH.map(|operation| runs.responders(operation));
+        if known == [all, all] {
+            return Ok(());
+        }
+
+        let mut timeline = Timeline::new(&partitioned(self.warmest(), shape)?, all);
+        for until in [timeline.punctual_end(), Time::MAX] {
+            while timeline.harness.now() < until && timeline.step()? {}
+
+            let mut responders = [Side::EMPTY; 2];
+            for (operation, responders) in Operation::BOTH.into_iter().zip(&mut responders) {
+                for node in all.nodes() {
+                    if probe(&timeline.harness, node, operation)?.is_some() {
+                        responders.insert(node);
+                    }
+                }
+            }
+
+            if responders != known {
+                let [updaters, observers] = responders;
+                let late = self.run_pairs(&timeline.harness, updaters, observers, 0)?;
+                late.pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
+                known = responders;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs steps 3 and 4 in a partitioned cluster, for the clients of these nodes.
+    fn run_pairs(
+        &self,
+        cut: &Harness<'_, S>,
+        updaters: Side,
+        observers: Side,
+        late_delays: u64,
+    ) -> Result<Runs<S::Model>, CapError> {
+        let mut runs = Runs { trials: Vec::new(), pairs: Vec::new(), is_random: false };
 
         // Observations run first, because updates are paired only with the nodes that serve them.
-        for node in all.nodes() {
-            let result = Client::sticky(node).execute(&mut cut.clone(), Operation::Observe)?;
-            if result.is_ok() {
-                observers.insert(node);
-            }
-            trials.push(Trial { operation: Operation::Observe, node, result });
+        for node in observers.nodes() {
+            let mut observed = cut.clone();
+            let result = Client::sticky(node).execute(&mut observed, Operation::Observe)?;
+            runs.is_random |= observed.has_chosen();
+            runs.trials.push(Trial { operation: Operation::Observe, node, result });
         }
+        let observers = runs.responders(Operation::Observe);
 
-        for node in all.nodes() {
+        for node in updaters.nodes() {
             let mut updated = cut.clone();
             let result = Client::sticky(node).execute(&mut updated, Operation::Update)?;
             if let Ok(update) = &result {
@@ -216,18 +358,19 @@ impl<S: Subject> Adversary<'_, S> {
                     let is_linearizable =
                         |pair: &Pair<_>| pair.consistency == Consistency::Linearizable;
                     let late = if late_delays > 0 && pair.as_ref().is_some_and(is_linearizable) {
-                        self.late_pair(&cut, node, observer, late_delays)?
+                        self.late_pair(cut, node, observer, late_delays)?
                     } else {
                         None
                     };
-                    pairs.extend(late.filter(|late| !is_linearizable(late)).or(pair));
+                    runs.pairs.extend(late.filter(|late| !is_linearizable(late)).or(pair));
                 }
             }
-            trials.push(Trial { operation: Operation::Update, node, result });
+            runs.is_random |= updated.has_chosen();
+            runs.trials.push(Trial { operation: Operation::Update, node, result });
         }
 
-        trials.sort_by_key(|trial| (trial.operation, trial.node));
-        Ok(Runs { trials, pairs })
+        runs.trials.sort_by_key(|trial| (trial.operation, trial.node));
+        Ok(runs)
     }
 
     /// Repeats a pair with the messages to the observer delayed.
@@ -293,6 +436,42 @@ impl<S: Subject> Adversary<'_, S> {
     }
 }
 
+impl<M: Model> Runs<M> {
+    /// Takes the pair of a further run if it is worse, or if it is a violation that only that run
+    /// has.
+    fn keep_worst(&mut self, other: Pair<M>) {
+        let clients = |pair: &Pair<M>| (pair.update_at, pair.observe_at);
+        let pairs = &mut self.pairs;
+        match pairs.binary_search_by_key(&clients(&other), clients) {
+            Ok(index) if other.consistency > pairs[index].consistency => pairs[index] = other,
+            Err(index) if other.evidence.is_some() => pairs.insert(index, other),
+            _ => {}
+        }
+    }
+
+    /// The nodes that completed the operation.
+    fn responders(&self, operation: Operation) -> Side {
+        let mut nodes = Side::EMPTY;
+        for trial in &self.trials {
+            if trial.operation == operation && trial.result.is_ok() {
+                nodes.insert(trial.node);
+            }
+        }
+        nodes
+    }
+}
+
+/// The worst result of a pair with this operation on this side.
+fn worst<M: Model>(pairs: &[Pair<M>], operation: Operation, side: Side) -> Option<Consistency> {
+    let touches = |pair: &&Pair<M>| {
+        side.contains(match operation {
+            Operation::Update => pair.update_at,
+            _ => pair.observe_at,
+        })
+    };
+    pairs.iter().filter(touches).map(|pair| pair.consistency).max()
+}
+
 /// Summarizes the trials and pairs as one cell per operation and side.
 fn summarize<M: Model>(
     shape: &Shape,
@@ -321,19 +500,12 @@ fn summarize<M: Model>(
             let on_side = answered.iter().filter(|(node, _)| side.contains(*node));
             let fastest = on_side.clone().map(|(_, latency)| *latency).min();
             let slowest = on_side.map(|(_, latency)| *latency).max();
-            let touches = |pair: &&Pair<M>| {
-                side.contains(match operation {
-                    Operation::Update => pair.update_at,
-                    _ => pair.observe_at,
-                })
-            };
-            let seen = pairs.iter().filter(touches).map(|pair| pair.consistency);
             cells.push(Cell {
                 operation,
                 side,
                 availability: Availability::of_side(side, answering, shape, is_sticky),
                 latency: fastest.zip(slowest),
-                consistency: seen.max(),
+                consistency: worst(pairs, operation, side),
             });
         }
     }

@@ -9,7 +9,9 @@ use transport::{NodeId, Process, RequestId};
 use crate::subject::{Invocation, OperationResult};
 use crate::{Operation, Side, Subject};
 
-/// The value of the update. The register starts at 0.
+/// The value with which the register starts, and which a reset writes.
+const INITIAL: i64 = 0;
+/// The value of the update.
 const WRITTEN: i64 = 1;
 
 /// A [`Subject`] built from four functions, for a store that is checked as one register with the
@@ -44,6 +46,8 @@ pub struct RegisterSubject<P: Process> {
     reply: ReplyOf<P::Event>,
     serves: Option<fn(Side) -> bool>,
     is_steady: fn(&[&P]) -> bool,
+    write_name: &'static str,
+    read_name: &'static str,
 }
 
 type ReplyOf<E> = fn(&E) -> Option<(RequestId, RegisterReply)>;
@@ -73,7 +77,23 @@ impl<P: Process> RegisterSubject<P> {
         read: fn(RequestId) -> P::Request,
         reply: fn(&P::Event) -> Option<(RequestId, RegisterReply)>,
     ) -> Self {
-        Self { nodes, node: Box::new(node), write, read, reply, serves: None, is_steady: |_| true }
+        Self {
+            nodes,
+            node: Box::new(node),
+            write,
+            read,
+            reply,
+            serves: None,
+            is_steady: |_| true,
+            write_name: "write",
+            read_name: "read",
+        }
+    }
+
+    /// Sets the names of the operations in a measurement's table. Default: `write` and `read`.
+    #[must_use]
+    pub fn named(self, write_name: &'static str, read_name: &'static str) -> Self {
+        Self { write_name, read_name, ..self }
     }
 
     /// Sets the sides on which the store guarantees responses: see [`Subject::serves`]. Default:
@@ -107,7 +127,7 @@ where
     }
 
     fn model(&self) -> Register {
-        Register::new(Value::Int(0))
+        Register::new(Value::Int(INITIAL))
     }
 
     fn input(&self, operation: Operation) -> RegisterInput {
@@ -135,6 +155,18 @@ where
             RegisterReply::Unknown => OperationResult::Unknown("outcome unknown".into()),
         };
         Some((id, result))
+    }
+
+    fn reset(&self, invocation: &Invocation<'_, P::Event>) -> Option<P::Request> {
+        Some((self.write)(invocation.id, INITIAL))
+    }
+
+    fn operation_name(&self, operation: Operation) -> &'static str {
+        match operation {
+            Operation::Prepare => "prepare",
+            Operation::Update => self.write_name,
+            Operation::Observe => self.read_name,
+        }
     }
 
     fn serves(&self, side: Side) -> bool {

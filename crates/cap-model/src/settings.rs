@@ -14,6 +14,7 @@
 /// | `events_max` | 1,000,000 | runs that take more steps |
 /// | `in_flight_max` | 100,000 | more messages in flight at a time |
 /// | `seed` | 1 | to vary the nodes' random choices |
+/// | `seeds` | 8 | to measure more schedules, or to save time |
 ///
 /// ```
 /// use cap_model::Settings;
@@ -43,6 +44,9 @@ pub struct Settings {
     pub in_flight_max: usize,
     /// The seed for the nodes' random choices.
     pub seed: u64,
+    /// The number of seeds, from `seed` on, that a [measurement](crate::Adversary::measure) covers.
+    /// A value of 0 is treated as 1.
+    pub seeds: u32,
 }
 
 impl Default for Settings {
@@ -58,6 +62,7 @@ impl Default for Settings {
             events_max: 1_000_000,
             in_flight_max: 100_000,
             seed: 1,
+            seeds: 8,
         }
     }
 }

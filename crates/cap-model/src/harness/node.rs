@@ -9,12 +9,20 @@ use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 use super::rng::Rng;
 use super::trace::{Digest, InputKind, Step};
 
+/// The weight of a wake that sends a message or an event. Any other wake weighs 1: it is cheap, and
+/// may be a tick that counts towards a timeout.
+pub(super) const WAKE_WEIGHT: u64 = 8;
+
 pub(super) struct Node<P: Process> {
     pub(super) process: P,
     pub(super) is_frozen: bool,
     /// The recorded steps, or `None` if tracing is disabled.
     pub(super) trace: Option<Vec<Step>>,
-    id: NodeId,
+    /// The weight of the wakes since the last partition began.
+    pub(super) wakes: u64,
+    /// The weight at which the node's timers are postponed.
+    pub(super) wakes_max: u64,
+    pub(super) id: NodeId,
     effects: Effects<P>,
     rng: Rng,
     durable: Token,
@@ -36,6 +44,8 @@ impl<P: Process> Node<P> {
             process,
             is_frozen: false,
             trace: None,
+            wakes: 0,
+            wakes_max: u64::MAX,
             id,
             effects: Effects::new(),
             rng: Rng::new(seed, id),
@@ -47,8 +57,15 @@ impl<P: Process> Node<P> {
 
     /// The time of the next timer. `Time::MAX` counts as no timer, and a frozen node has none.
     pub(super) fn deadline(&self) -> Option<Time> {
-        let deadline = self.process.deadline();
-        deadline.filter(|&deadline| !self.is_frozen && deadline < Time::MAX)
+        if self.is_frozen {
+            return None;
+        }
+        self.process.deadline().filter(|&deadline| deadline != Time::MAX)
+    }
+
+    /// Whether the process has made a random choice.
+    pub(super) fn has_chosen(&self, seed: u64) -> bool {
+        self.rng != Rng::new(seed, self.id)
     }
 
     /// Returns the log sequence number to fsync, if records were written since the last call.
@@ -75,6 +92,8 @@ where
         if let Input::Durable(token) = &input {
             self.durable = self.durable.max(*token);
         }
+        let is_wake = matches!(input, Input::Wake);
+        let held = self.gated.len();
         let mut cx = Context::new(now, now, &mut self.rng, &mut self.effects).with_node(self.id);
         self.process.step(input, &mut cx);
 
@@ -94,6 +113,9 @@ where
             self.gated.push((after, release));
         }
 
+        if is_wake {
+            self.wakes += if self.gated.len() > held { WAKE_WEIGHT } else { 1 };
+        }
         if let (Some(trace), Some(digest)) = (&mut self.trace, digest) {
             trace.push(Step { at: now, kind, digest: digest.value() });
         }
@@ -114,6 +136,8 @@ where
             process: self.process.clone(),
             is_frozen: self.is_frozen,
             trace: self.trace.clone(),
+            wakes: self.wakes,
+            wakes_max: self.wakes_max,
             effects: self.effects.clone(),
             rng: self.rng,
             durable: self.durable,

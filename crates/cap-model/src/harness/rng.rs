@@ -7,7 +7,7 @@
 use transport::NodeId;
 use transport::environment::Choose;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) struct Rng(u64);
 
 /// The increment of the state.

@@ -54,13 +54,22 @@ fn confirm_violation<S: Subject>(
         return Ok(Some(Doubt::NotBroken));
     }
 
-    // The violation comes from a cold or from a warm run.
+    // The violation comes from a cold run, a warm run or a long partition.
     let fresh = Adversary::new(subject, adversary.base().settings())?;
     let warm = fresh.warm().map(|start| (start, Caches::Warm));
     for (start, caches) in [(fresh.base(), Caches::Cold)].into_iter().chain(warm) {
         if is_repeated(&fresh, start, caches, violation)? {
             return Ok(None);
         }
+    }
+
+    let nodes = subject.nodes();
+    let side = violation.update_side;
+    let findings = fresh.outlast(&Shape::split(nodes, side)?, side, &[side.complement(nodes)]);
+    if let Ok([Finding::Witness(Witness::NotLinearizable(repeated))]) = findings.as_deref()
+        && is_same(repeated, splice)
+    {
+        return Ok(None);
     }
     Ok(Some(Doubt::NotRepeated))
 }

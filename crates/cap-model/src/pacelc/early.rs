@@ -81,7 +81,7 @@ pub(super) fn measure<S: Subject>(
 ) -> Result<[Option<Early<S::Model>>; 2], CapError> {
     let shape = Shape::whole(adversary.base().shape().nodes())?;
     // Do not delay messages to observers: that would hide the inversions.
-    let measured = adversary.measure_with(&shape, 0)?;
+    let measured = adversary.run_seed(&shape, 0)?;
 
     let delay_ns = adversary.base().settings().link_delay_ns.max(1);
     let is_local = |operation| {

@@ -115,10 +115,22 @@ pub(super) fn measure<S: Subject>(
     let mut found = measure_from(adversary, adversary.base(), Caches::Cold)?;
 
     // Of the warm runs, only a violation counts.
-    if let Some(Ok(warm)) = adversary.warm().map(|warm| measure_from(adversary, warm, Caches::Warm))
-    {
-        for (half, warm) in found.halves.iter_mut().zip(warm.halves) {
-            half.broken = half.broken.take().or(warm.broken);
+    match adversary.warm().map(|warm| measure_from(adversary, warm, Caches::Warm)) {
+        Some(Ok(warm)) => {
+            for (half, warm) in found.halves.iter_mut().zip(warm.halves) {
+                half.broken = half.broken.take().or(warm.broken);
+            }
+        }
+        Some(Err(error)) => found.record_doubt(Doubt::Unfinished(error)),
+        None => {}
+    }
+
+    let nodes = adversary.base().shape().nodes();
+    for side in splits(nodes)? {
+        for update_side in [side, side.complement(nodes)] {
+            if let Err(error) = found.check_long_partition(adversary, update_side) {
+                found.record_doubt(Doubt::Unfinished(error));
+            }
         }
     }
     Ok(found)
@@ -240,6 +252,41 @@ impl<M: Model + Clone> Splits<M> {
                 self.record_doubt(Doubt::Unfinished(error));
             }
         }
+    }
+
+    /// Lets the timers of a split fire, and records any violation with an update on `update_side`.
+    fn check_long_partition<S: Subject<Model = M>>(
+        &mut self,
+        adversary: &Adversary<'_, S>,
+        update_side: Side,
+    ) -> Result<(), CapError> {
+        if self.halves.iter().all(|half| half.broken.is_some()) {
+            return Ok(());
+        }
+
+        let nodes = adversary.base().shape().nodes();
+        let shape = Shape::split(nodes, update_side)?;
+        let observe_side = update_side.complement(nodes);
+        let splice = match adversary.outlast(&shape, update_side, &[observe_side])?.pop() {
+            Some(Finding::Witness(Witness::NotLinearizable(splice))) => splice,
+            Some(Finding::Clear { update, observe }) => {
+                let (update_at, observe_at) = (update.client, observe.client);
+                self.record_doubt(Doubt::NoConflict { update_at, observe_at });
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+
+        let blames_update = adversary.ever_serves(&shape, observe_side, Operation::Update)?;
+        let blames_observe =
+            !blames_update || adversary.ever_serves(&shape, update_side, Operation::Observe)?;
+        let broken = InvariantViolation { update_side, splice };
+        for (half, is_blamed) in self.halves.iter_mut().zip([blames_update, blames_observe]) {
+            if is_blamed && half.broken.is_none() {
+                half.broken = Some(broken.clone());
+            }
+        }
+        Ok(())
     }
 
     /// Keeps the first validation failure of each kind.

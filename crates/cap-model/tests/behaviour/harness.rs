@@ -454,6 +454,39 @@ fn randomness_depends_on_seed_and_node() {
 }
 
 #[test]
+fn measurement_covers_several_seeds() {
+    let subject = Mock(3, Behaviour::RandomDelay { until: None, id: RequestId(0) });
+    let measured = |seeds| {
+        let settings = Settings { seeds, timeout_ns: 2_000_000_000, ..short_settings() };
+        Adversary::new(&subject, &settings).unwrap().measure(&Shape::whole(3).unwrap()).unwrap()
+    };
+
+    let [none, one, eight] = [0, 1, Settings::default().seeds].map(measured);
+    assert_eq!(none.rows, one.rows);
+    assert_eq!((one.seeds, one.rows[0].served), (1, 3));
+    assert_eq!((eight.seeds, eight.rows[0].served), (8, 24));
+    assert_ne!(one.rows[0].latency_ns, eight.rows[0].latency_ns);
+    assert_eq!(one.trials, eight.trials);
+}
+
+#[test]
+fn table_shows_clients_that_try_their_side() {
+    let subject = Mock(3, Behaviour::Primary);
+    let adversary = Adversary::new(&subject, &short_settings()).unwrap();
+    let shape = Shape::split(3, Side::of([NodeId(2)]).unwrap()).unwrap();
+
+    // The client of n1 finds the primary after one rejection. The mock's reads miss every write.
+    let expected = "\
+split {n0 n1} | {n2}, 1 seed
+clients at  operation  served  rejected  unknown  silent  latency         consistency
+{n0 n1}     write      2       0         0        0       0.0 to 20.0 ms  stale
+{n0 n1}     read       2       0         0        0       0.0 to 20.0 ms  stale
+{n2}        write      0       1         0        0       -               -
+{n2}        read       0       1         0        0       -               -";
+    assert_eq!(adversary.measure(&shape).unwrap().to_string(), expected);
+}
+
+#[test]
 fn partition_drops_messages_in_flight() {
     let subject = cap_model::sample::SampleStore::write_all(2).unwrap();
     let mut harness = Harness::steady(&subject, &Settings::default()).unwrap();

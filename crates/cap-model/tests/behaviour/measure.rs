@@ -97,6 +97,16 @@ fn local_store_lags_connected_and_is_stale_partitioned() {
 }
 
 #[test]
+fn stale_read_in_a_chain_is_not_lagging() {
+    // The store does not relay, so the ends of the chain never see each other's writes.
+    let subject = SampleStore::local(3).unwrap();
+    let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
+    let measured = adversary.measure(&Shape::chain(3).unwrap()).unwrap();
+    let cell = measured.cell(Operation::Observe, side(0..3)).unwrap();
+    assert_eq!(cell.consistency, Some(Consistency::Stale));
+}
+
+#[test]
 fn non_intersecting_quorums_lag_despite_uniform_delays() {
     // Writes wait for one of two peers, reads for none.
     let rules = SampleRules { write_peers: 1, ..SampleRules::default() };

@@ -155,10 +155,27 @@ fn cross_zone_delay_affects_only_remote_quorums() {
 }
 
 #[test]
+fn fallback_after_horizon_is_a_violation() {
+    for seconds in [7, 30, 3_600] {
+        let rules = SampleRules {
+            write_peers: 1,
+            read_peers: 1,
+            timeout_ns: Some(seconds * 1_000_000_000),
+            ..SampleRules::default()
+        };
+        let writes = SampleRules { write_falls_back: true, ..rules };
+        assert_eq!(classes(&SampleStore::new(3, writes).unwrap()), ["PA/EC", "PC/EC"]);
+        let reads = SampleRules { read_falls_back: true, ..rules };
+        assert_eq!(classes(&SampleStore::new(3, reads).unwrap()), ["PC/EC", "PA/EC"]);
+    }
+}
+
+#[test]
 fn response_after_horizon_prevents_confirmation() {
+    // No side of a split can read, so the late write causes no violation.
     let rules = SampleRules {
         write_peers: 1,
-        read_peers: 1,
+        read_peers: 2,
         timeout_ns: Some(7_000_000_000),
         write_falls_back: true,
         ..SampleRules::default()

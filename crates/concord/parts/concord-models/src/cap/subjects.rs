@@ -32,7 +32,8 @@ mod tests {
     /// state of the directed links of three nodes.
     fn check_forecasts(subject: &AnySubject, is_exact: bool) {
         let system = majority(3).expect("three nodes");
-        let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
+        let adversary = Adversary::new(subject, &Settings { seeds: 1, ..Settings::default() })
+            .expect("a steady cluster");
 
         for shape in link_states(3).expect("three nodes") {
             let measured = adversary.measure(&shape).expect("within the limits");
@@ -77,7 +78,8 @@ mod tests {
 
     /// Checks the PACELC classes of both operations, which must be confirmed by runs.
     fn check_claims(subject: &AnySubject, expected: [&str; 2]) {
-        let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
+        let adversary = Adversary::new(subject, &Settings { seeds: 1, ..Settings::default() })
+            .expect("a steady cluster");
         let injection = Injection::uniform(subject.nodes()).expect("a few nodes");
         let derivation = derive(&adversary, &injection).expect("within the limits");
         let classes = derivation.claims.map(|claim| {
@@ -104,7 +106,8 @@ mod tests {
     fn partial_store_responds_iff_enough_replicas_are_reachable() {
         for (read, write) in [(1, 1), (1, 2), (2, 1), (1, 3), (3, 1)] {
             let subject = any(PartialSubject::with_sizes(3, read, write).expect("a subject"));
-            let adversary = Adversary::new(&subject, &Settings::default()).expect("steady");
+            let adversary = Adversary::new(&subject, &Settings { seeds: 1, ..Settings::default() })
+                .expect("steady");
 
             for shape in link_states(3).expect("three nodes") {
                 let measured = adversary.measure(&shape).expect("within the limits");
@@ -129,7 +132,8 @@ mod tests {
     #[test]
     fn eventual_store_is_always_available() {
         let subject = any(EventualSubject::new(3).expect("a subject"));
-        let adversary = Adversary::new(&subject, &Settings::default()).expect("a steady cluster");
+        let adversary = Adversary::new(&subject, &Settings { seeds: 1, ..Settings::default() })
+            .expect("a steady cluster");
         for shape in link_states(3).expect("three nodes") {
             let measured = adversary.measure(&shape).expect("within the limits");
             for cell in &measured.cells {

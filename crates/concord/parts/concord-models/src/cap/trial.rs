@@ -38,7 +38,7 @@ pub fn run(
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Results, TestbedError> {
     let invalid_nodes = |error: CapError| TestbedError::at("--nodes", error);
-    let settings = Settings { seed, ..Settings::default() };
+    let settings = Settings { seed, seeds: 1, ..Settings::default() };
     let cluster = protocol.subject(nodes)?;
     let single_node = protocol.subject(1)?;
 

@@ -51,7 +51,8 @@ pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
         describer: Describer(experiment.names),
         zones: experiment.zones,
         shapes: experiment.shapes,
-        settings: Settings::default(),
+        // The evidence is for the planned leader, which only some seeds elect.
+        settings: Settings { seeds: 1, ..Settings::default() },
     };
     match protocol {
         Protocol::Quorum(quorums) => {

@@ -135,6 +135,16 @@ impl<P: Node> DynNode for P {
     }
 }
 
+/// The invocation with the event type of the subject inside.
+fn unwrapped<'a, E: Content>(invocation: &Invocation<'a, Payload>) -> Invocation<'a, E> {
+    Invocation {
+        operation: invocation.operation,
+        id: invocation.id,
+        node: invocation.node,
+        prepared: invocation.prepared.and_then(Payload::get),
+    }
+}
+
 /// A subject with its types erased.
 struct Wrapped<S>(S);
 
@@ -159,12 +169,11 @@ impl<S: Subject<Process: Node, Model: AsAnyObject>> Subject for Wrapped<S> {
     }
 
     fn request(&self, invocation: &Invocation<'_, Payload>) -> Payload {
-        Payload::new(self.0.request(&Invocation {
-            operation: invocation.operation,
-            id: invocation.id,
-            node: invocation.node,
-            prepared: invocation.prepared.and_then(Payload::get),
-        }))
+        Payload::new(self.0.request(&unwrapped(invocation)))
+    }
+
+    fn reset(&self, invocation: &Invocation<'_, Payload>) -> Option<Payload> {
+        self.0.reset(&unwrapped(invocation)).map(Payload::new)
     }
 
     fn hear(&self, event: &Payload) -> Option<(RequestId, OperationResult<AnyOutput>)> {

@@ -1,0 +1,109 @@
+//! Warm starts: connected clusters whose caches are filled.
+//!
+//! | start | reached by | fills a cache that |
+//! |---|---|---|
+//! | *read* | a [reset](Subject::reset) at the first node that accepts it, then 17 observations at each node | reads fill, even if only for a hot key, or only for a key that exists |
+//! | *written* at a node | the read start, then a reset at that node | a write at that node fills |
+//!
+//! Each node has its own written start, because a write at another node may invalidate its cache.
+//!
+//! # Invariant
+//!
+//! In every start, the object is in the initial state of the model. So the history of a later run
+//! is complete without the warm-up. A step that would break this is left out: observations that
+//! change the state, and resets after which an update has no effect, as in a write-once register.
+
+use alloc::vec::Vec;
+
+use objects::Model;
+use transport::NodeId;
+
+use crate::client::Client;
+use crate::{Harness, Operation, Side, Subject};
+
+/// The number of observations at each node. It is prime, so that a cache that is dropped after a
+/// number of hits is rarely empty at the end.
+const READS: u32 = 17;
+/// The time for a reset to reach the nodes that it did not wait for, in link delays.
+const SPREAD_DELAYS: u64 = 4;
+
+/// The warm starts that apply to a subject.
+pub(crate) struct WarmStarts<'s, S: Subject> {
+    pub(crate) read: Option<Harness<'s, S>>,
+    /// Indexed by node.
+    pub(crate) written: Vec<Option<Harness<'s, S>>>,
+}
+
+impl<'s, S: Subject> WarmStarts<'s, S> {
+    pub(crate) fn new(cold: &Harness<'s, S>) -> Self {
+        let nodes = || (0..cold.shape().nodes()).map(NodeId);
+        let first = nodes().find_map(|node| Some((node, reset_at(cold, node)?)));
+        let reset = first.filter(|(node, reset)| accepts_update(reset, *node));
+        let Some((_, reset)) = reset else {
+            return Self { read: read_everywhere(cold), written: Vec::new() };
+        };
+
+        let read = read_everywhere(&reset).unwrap_or(reset);
+        let written = nodes().map(|node| reset_at(&read, node)).collect();
+        Self { read: Some(read), written }
+    }
+}
+
+/// The cluster after a reset at `node`, or `None` if the reset did not complete.
+fn reset_at<'s, S: Subject>(start: &Harness<'s, S>, node: NodeId) -> Option<Harness<'s, S>> {
+    let settings = start.settings();
+    let mut next = start.clone();
+    let id = next.request_reset(node).ok()??;
+    next.wait_for(id, settings.horizon_ns).ok()??.heard.output()?;
+
+    let spread_ns = settings.link_delay_ns.saturating_mul(SPREAD_DELAYS);
+    next.run_until(next.now().plus_nanos(spread_ns)).ok()?;
+    next.forget_requests();
+    Some(next)
+}
+
+/// Whether an update at `node` still takes effect, as an observation at the same node shows.
+fn accepts_update<S: Subject>(reset: &Harness<'_, S>, node: NodeId) -> bool {
+    let subject = reset.subject();
+    let model = subject.model();
+    let client = Client { home: node, reach: Side::EMPTY.complement(reset.shape().nodes()) };
+
+    let mut harness = reset.clone();
+    let initial = model.initial(&model.key(&subject.input(Operation::Update)));
+    let last = Operation::BOTH.into_iter().try_fold(initial, |state, operation| {
+        if operation == Operation::Observe {
+            harness.run_until(harness.now().plus_nanos(reset.settings().settle_ns)).ok()?;
+        }
+        let answered = client.execute(&mut harness, operation).ok()?.ok()?;
+        model.step(&state, &subject.input(operation), Some(&answered.output))
+    });
+    last.is_some()
+}
+
+/// The cluster after the observations, or `None` if none completes or one changes the state.
+fn read_everywhere<'s, S: Subject>(start: &Harness<'s, S>) -> Option<Harness<'s, S>> {
+    let model = start.subject().model();
+    let input = start.subject().input(Operation::Observe);
+    let initial = model.initial(&model.key(&input));
+
+    let mut warm = None;
+    let mut readers: Vec<NodeId> = (0..start.shape().nodes()).map(NodeId).collect();
+    for _ in 0..READS {
+        // Rounds, so that no cache expires while the other nodes have their turn.
+        for node in core::mem::take(&mut readers) {
+            // An unanswered observation is undone, so that it neither lingers nor lets caches expire.
+            let mut next = warm.as_ref().unwrap_or(start).clone();
+            let reply = Client::sticky(node).execute(&mut next, Operation::Observe);
+            let Ok(Ok(observed)) = reply else {
+                continue;
+            };
+            if model.step(&initial, &input, Some(&observed.output))? != initial {
+                return None;
+            }
+            next.forget_requests();
+            warm = Some(next);
+            readers.push(node);
+        }
+    }
+    warm
+}
