@@ -292,10 +292,9 @@ impl<S: Subject> Adversary<'_, S> {
         runs: &mut Runs<S::Model>,
     ) -> Result<(), CapError> {
         let all = Side::all(shape.nodes())?;
-        let lacks_link = |from| {
-            let is_cut_off =
-                |to| !shape.works(from, to) && upstream(shape, shape.side_of(to)).contains(from);
-            all.nodes().any(is_cut_off)
+        let lacks_link = |to| {
+            let mut sources = upstream(shape, Client::sticky(to).reach).nodes();
+            sources.any(|from| !shape.works(from, to))
         };
         if !all.nodes().any(lacks_link) {
             return Ok(());

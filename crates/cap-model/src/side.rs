@@ -115,7 +115,12 @@ impl Side {
 
     /// The nodes, ascending.
     pub fn nodes(self) -> impl Iterator<Item = NodeId> {
-        (0..NODES_MAX).map(NodeId).filter(move |&node| self.contains(node))
+        let mut rest = self.0;
+        core::iter::from_fn(move || {
+            let lowest = rest.trailing_zeros();
+            rest &= rest.checked_sub(1)?;
+            Some(NodeId(lowest))
+        })
     }
 }
 

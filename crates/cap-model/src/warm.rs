@@ -87,23 +87,36 @@ fn read_everywhere<'s, S: Subject>(start: &Harness<'s, S>) -> Option<Harness<'s,
     let initial = model.initial(&model.key(&input));
 
     let mut warm = None;
-    let mut readers: Vec<NodeId> = (0..start.shape().nodes()).map(NodeId).collect();
-    for _ in 0..READS {
-        // Rounds, so that no cache expires while the other nodes have their turn.
-        for node in core::mem::take(&mut readers) {
-            // An unanswered observation is undone, so that it neither lingers nor lets caches expire.
-            let mut next = warm.as_ref().unwrap_or(start).clone();
-            let reply = Client::sticky(node).execute(&mut next, Operation::Observe);
-            let Ok(Ok(observed)) = reply else {
-                continue;
+    let mut readers = Vec::new();
+    for node in (0..start.shape().nodes()).map(NodeId) {
+        // An unanswered observation is undone, so that it neither lingers nor lets caches expire.
+        let mut next = warm.as_ref().unwrap_or(start).clone();
+        let Ok(Ok(observed)) = Client::sticky(node).execute(&mut next, Operation::Observe) else {
+            continue;
+        };
+        if model.step(&initial, &input, Some(&observed.output))? != initial {
+            return None;
+        }
+        next.forget_requests();
+        warm = Some(next);
+        readers.push(node);
+    }
+
+    // The nodes take turns, so that no cache expires while the others are filled.
+    let once = warm?;
+    let mut hot = once.clone();
+    for _ in 1..READS {
+        for &node in &readers {
+            hot.renew_budget();
+            let Ok(Ok(observed)) = Client::sticky(node).execute(&mut hot, Operation::Observe)
+            else {
+                return Some(once);
             };
-            if model.step(&initial, &input, Some(&observed.output))? != initial {
-                return None;
+            if model.step(&initial, &input, Some(&observed.output)).as_ref() != Some(&initial) {
+                return Some(once);
             }
-            next.forget_requests();
-            warm = Some(next);
-            readers.push(node);
         }
     }
-    warm
+    hot.forget_requests();
+    Some(hot)
 }
