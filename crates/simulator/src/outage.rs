@@ -104,7 +104,9 @@ impl Outage {
     /// numbers rotate through the faults and the nodes.
     #[must_use]
     pub fn nth(number: u64, faults: FaultSet) -> Option<Self> {
-        let (round, slot) = (number / KINDS.len() as u64, (number % KINDS.len() as u64) as usize);
+        // Odd rounds are shifted, so that each fault occurs in both odd and even seeds.
+        let round = number / KINDS.len() as u64;
+        let slot = ((number % KINDS.len() as u64 + round % 2) as usize) % KINDS.len();
         let mut kinds = KINDS[slot..].iter().chain(&KINDS).chain(&[Fault::Partial]).copied();
         let fault = kinds.find(|kind| faults.contains(*kind) && faults.contains(Fault::Outage))?;
 

@@ -34,6 +34,9 @@ pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(250);
 /// this many times for a probe that resembles the suspect.
 const GENERATIONS_MAX: u64 = 16;
 
+/// A choice among this many alternatives may be a random identifier.
+const IDENTIFIERS_MIN: u64 = 1 << 16;
+
 /// An operation that was begun after healing.
 #[derive(Debug)]
 pub(super) struct Suspect {
@@ -64,7 +67,7 @@ impl<'a> Repeating<'a> {
 impl Choose for Repeating<'_> {
     fn choose(&mut self, n: u64) -> u64 {
         // A random identifier must stay unique.
-        if n == u64::MAX {
+        if n >= IDENTIFIERS_MIN {
             return self.tape.choose(n);
         }
 

@@ -8,7 +8,7 @@ use simulator::Specification;
 use transport::environment::Choose;
 use transport::{RequestId, RequestOutcome};
 
-use crate::register::{Mode, Response, assert_violates, campaign, simulate, test};
+use crate::register::{MODEL, Mode, Response, assert_violates, campaign, simulate, test};
 
 const STUCK: [Mode; 3] = [Mode::Correct, Mode::RejectsAll, Mode::TimesOutWritesFor(u64::MAX)];
 
@@ -65,6 +65,24 @@ fn node_gets_at_most_eight_kinds() {
         campaign(&[Mode::Correct], "none").after_run(|_, _| {}).test(&model, generate, outcome_of);
     let report = test.simulate(0..1).unwrap();
     assert_eq!(requests.borrow().len() as u64, report.operations + 8);
+}
+
+#[test]
+fn probes_repeat_no_random_identifier() {
+    let generate = |id: RequestId, random: &mut dyn Choose| {
+        let write = Some(1 + random.choose(1 << 40));
+        (write, (id, write))
+    };
+    let written = RefCell::new(BTreeSet::new());
+    let outcome_of = |Response(_, outcome)| {
+        if let RequestOutcome::Done(value) = outcome {
+            assert!(written.borrow_mut().insert(value), "{value} is written twice");
+        }
+        Some(outcome)
+    };
+
+    let campaign = campaign(&[Mode::Correct; 3], "none").after_run(|_, _| {});
+    assert!(campaign.test(&MODEL, generate, outcome_of).simulate(0..1).unwrap().holds());
 }
 
 #[test]
