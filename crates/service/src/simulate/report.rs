@@ -83,9 +83,9 @@ impl Report {
             return Some(doubt.to_owned());
         }
 
-        // Any further sentence is advice for the users of `simulator`.
-        let doubt = self.campaigns.doubts().into_iter().next()?;
-        doubt.split(". ").next().map(str::to_owned)
+        // These campaigns name no fault and repeat no seed, so a doubt concerns their operations.
+        let has_doubts = !self.campaigns.doubts().is_empty();
+        has_doubts.then(|| "no read or no write has succeeded".to_owned())
     }
 
     pub(super) fn add(&mut self, other: &Self) {
