@@ -6,8 +6,8 @@
 //! | seeds | outage |
 //! |---|---|
 //! | 1 | 70 s, which outlasts a timer of 60 s on a clock that is 10 % slow |
-//! | 3 | as much of that as 300 timer events allow, so all of it if the protocol's timers are slow |
-//! | 13 | none |
+//! | 7 | as much of that as 300 timer events allow; none if that is less than the chaos phase |
+//! | 9 | none |
 //!
 //! An outage has these parts:
 //!
@@ -22,7 +22,8 @@
 //! there is no outage.
 //!
 //! Most outages hit the *busiest* node, which has sent the most messages and successful responses.
-//! That is usually the leader.
+//! That is usually the leader. The critical moments of a protocol are short, so an outage begins while
+//! one of the victim's next messages is in flight, if it sends or receives any.
 
 use core::ops::Range;
 use core::time::Duration;
@@ -37,6 +38,9 @@ use crate::{Delay, Fault, FaultSet, Settings, Simulated, SimulatorError, Workloa
 
 const LENGTH_NS: u64 = 70_000_000_000;
 const WAKES_MAX: u64 = 300;
+
+/// An outage begins at one of this many messages from or to its victim.
+const MESSAGES_MAX: u64 = 6;
 
 /// The time within which a cluster with timers of 60 s should begin to serve.
 const STARTUP_MAX_NS: u64 = 150_000_000_000;
@@ -76,12 +80,12 @@ pub struct Outage {
     /// quarter of the chaos phase.
     pub length_ns: u64,
     /// Limits the cost of the outage. Its length is reduced to the time in which this many timers
-    /// fire, at their rate so far.
+    /// fire, at their rate so far. If that is shorter than the chaos phase, there is no outage.
     pub wakes_max: Option<u64>,
 }
 
 impl Outage {
-    /// Returns the outage that a campaign gives this seed. Four of 17 consecutive seeds have one, or
+    /// Returns the outage that a campaign gives this seed. Eight of 17 consecutive seeds have one, or
     /// every seed if `faults` names [`Fault::Outage`].
     #[must_use]
     pub fn of_seed(seed: u64, faults: FaultSet) -> Option<Self> {
@@ -92,8 +96,8 @@ impl Outage {
         let cycle = seed / SEEDS_PER_CYCLE;
         match seed % SEEDS_PER_CYCLE {
             12 => Self::nth(cycle, faults),
-            position @ (4 | 8 | 16) => {
-                let outage = Self::nth(3 * cycle + u64::from(position.ilog2()) - 2, faults)?;
+            position @ ..14 if position % 2 == 1 => {
+                let outage = Self::nth(7 * cycle + position / 2, faults)?;
                 Some(Self { wakes_max: Some(WAKES_MAX), ..outage })
             }
             _ => None,
@@ -138,8 +142,21 @@ pub(crate) struct Phase {
     room_ns: Option<u64>,
     /// Whether the outage waits for a first successful operation.
     pub(crate) awaits_service: bool,
+    stage: Stage,
     /// The wait of the outage. Empty until that begins.
     wait_ns: Range<u64>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Stage {
+    Planned,
+    /// The victim is selected. The outage begins after this many of its messages, or a timeout.
+    Armed {
+        node: u32,
+        messages: u64,
+    },
+    /// The outage has begun, or was too expensive.
+    Decided,
 }
 
 impl Phase {
@@ -150,13 +167,32 @@ impl Phase {
         let ordinary_ns =
             if settings.plan.outage.is_some() { planned_ns.min(end_ns) } else { end_ns };
         let room_ns = is_fixed.then(|| (end_ns - ordinary_ns).min(end_ns / 2));
-        Self { ordinary_ns, end_ns, room_ns, awaits_service: false, wait_ns: 0..0 }
+        Self {
+            ordinary_ns,
+            end_ns,
+            room_ns,
+            awaits_service: false,
+            stage: Stage::Planned,
+            wait_ns: 0..0,
+        }
     }
 
     /// The time to which a fault that is due now is postponed, if an outage is waiting.
     pub(crate) fn postponed(&self, now_ns: u64) -> Option<u64> {
         let Range { start, end } = self.wait_ns;
         self.is_waiting(now_ns).then(|| end + (now_ns - start) % self.ordinary_ns)
+    }
+
+    /// Counts a message. Returns whether the outage should begin while it is in flight.
+    #[inline]
+    pub(crate) const fn on_message(&mut self, from: u32, to: u32) -> bool {
+        match &mut self.stage {
+            Stage::Armed { node, messages: messages @ 1.. } if *node == from || *node == to => {
+                *messages -= 1;
+                *messages == 0
+            }
+            _ => false,
+        }
     }
 
     pub(crate) fn is_waiting(&self, now_ns: u64) -> bool {
@@ -236,20 +272,40 @@ impl<P: Simulated> Run<'_, P> {
         }
     }
 
-    pub(crate) fn begin_outage(&mut self) {
+    /// Advances the outage by one stage, if it can.
+    pub(crate) fn advance_outage(&mut self) {
         let engine = &mut self.sim.engine;
         let Some(outage) = self.settings.plan.outage.filter(|_| !engine.is_healed) else {
             return;
         };
-        let Outage { fault, mut length_ns, wakes_max, .. } = outage;
-        if engine.phase.awaits_service && engine.now_ns < STARTUP_MAX_NS {
-            let at_ns = engine.phase.await_service(engine.now_ns);
-            return engine.queue.push(at_ns, Event::Outage);
-        }
 
-        let nodes = (0..engine.node_count).rev();
-        let busiest = nodes.max_by_key(|node| engine.activity[*node as usize]).unwrap_or_default();
-        let node = (busiest + outage.offset % engine.node_count) % engine.node_count;
+        let interval_ns = engine.now_ns.checked_div(engine.wakes).unwrap_or(u64::MAX);
+        let affordable_ns = outage.wakes_max.map_or(u64::MAX, |it| interval_ns.saturating_mul(it));
+        match engine.phase.stage {
+            Stage::Planned if affordable_ns < engine.phase.ordinary_ns => {
+                engine.phase.stage = Stage::Decided;
+            }
+            Stage::Planned if engine.phase.awaits_service && engine.now_ns < STARTUP_MAX_NS => {
+                let at_ns = engine.phase.await_service(engine.now_ns);
+                engine.queue.push(at_ns, Event::Outage);
+            }
+            Stage::Planned => {
+                let nodes = (0..engine.node_count).rev();
+                let busiest = nodes.max_by_key(|it| engine.activity[*it as usize]).unwrap_or(0);
+                let node = (busiest + outage.offset % engine.node_count) % engine.node_count;
+                let messages = 1 + engine.tape.draw(MESSAGES_MAX);
+                engine.phase.stage = Stage::Armed { node, messages };
+                engine.queue.push(engine.now_ns + engine.phase.tail_ns() / 2, Event::Outage);
+            }
+            Stage::Armed { node, .. } => {
+                self.begin_outage(outage.fault, node, outage.length_ns.min(affordable_ns));
+            }
+            Stage::Decided => {}
+        }
+    }
+
+    fn begin_outage(&mut self, fault: Fault, node: u32, length_ns: u64) {
+        let engine = &mut self.sim.engine;
 
         // Wait for a victim that is down or paused.
         let state = &self.sim.nodes[node as usize];
@@ -258,10 +314,7 @@ impl<P: Simulated> Run<'_, P> {
             return engine.queue.push(at_ns, Event::Outage);
         }
 
-        if let Some(wakes_max) = wakes_max {
-            let interval_ns = engine.now_ns.checked_div(engine.wakes).unwrap_or(u64::MAX);
-            length_ns = length_ns.min(interval_ns.saturating_mul(wakes_max));
-        }
+        engine.phase.stage = Stage::Decided;
         let length_ns = engine.phase.begin_wait(engine.now_ns, length_ns) + engine.phase.tail_ns();
 
         engine.counts.add(Fault::Outage, 1);
@@ -293,7 +346,7 @@ mod tests {
         let outages =
             Vec::from_iter((0..100).filter_map(|it| Outage::of_seed(it, FaultSet::all())));
         let full = Vec::from_iter(outages.iter().filter(|outage| outage.wakes_max.is_none()));
-        assert_eq!((outages.len(), full.len()), (23, 6));
+        assert_eq!((outages.len(), full.len()), (48, 6));
 
         assert!(full.iter().map(|outage| outage.fault).eq(KINDS));
         let partitions = full.iter().filter(|outage| outage.fault == Fault::Partition);

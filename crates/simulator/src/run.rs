@@ -293,7 +293,7 @@ impl<P: Simulated> Run<'_, P> {
             Event::Triggered { node, incarnation, trigger } => {
                 self.begin_triggered(node, incarnation, trigger)
             }
-            Event::Outage => self.begin_outage(),
+            Event::Outage => self.advance_outage(),
             Event::ChaosEnd if self.sim.engine.now_ns < self.sim.engine.phase.end_ns => {
                 self.sim.engine.queue.push(self.sim.engine.phase.end_ns, Event::ChaosEnd);
             }

@@ -316,6 +316,9 @@ impl<P: Simulated> Engine<P> {
         self.mark(Mark::Send, from, to.0);
         message.hash(&mut self.hasher);
         self.activity[from as usize] += 1;
+        if self.phase.on_message(from, to.0) {
+            self.queue.push(self.now_ns, Event::Outage);
+        }
 
         if to.0 >= self.node_count {
             return self.drop_misaddressed(from, to, &message);

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use simulator::{
-    Fault, FaultCounts, FaultPlan, FaultSet, Outage, Outcome, Settings, Tape, TimelineEntry,
+    Delay, Fault, FaultCounts, FaultPlan, FaultSet, Outage, Outcome, Settings, Tape, TimelineEntry,
 };
 
-use crate::common::{Bug, SECOND, count, episodes};
+use crate::common::{Bug, SECOND, count, episodes, ping};
 
 fn run(settings: &Settings, seed: u64) -> Outcome {
     count(settings, Bug::None, 200, Tape::seeded(seed))
@@ -67,5 +67,19 @@ fn each_variant_is_counted_and_can_be_switched_off() {
     for variant in Fault::VARIANTS {
         assert!(all.get(variant) > 0, "{variant}: {all}");
         assert_eq!(injected(format!("{parents},-{variant}")).get(variant), 0, "{variant}");
+    }
+}
+
+#[test]
+fn outage_begins_while_a_message_is_in_flight() {
+    let outage = Outage::nth(0, "pause".parse().unwrap()).map(|it| Outage { length_ns: 1, ..it });
+    let plan = FaultPlan { outage, ..FaultPlan::none() };
+    let settings = Settings { plan, delay: Delay::Constant { ns: 1_000 }, ..Settings::new(2) };
+    let interval = Duration::from_millis(20);
+    for seed in 0..10 {
+        let (outcome, _) =
+            ping(&settings, interval, 200, Duration::from_secs(5), Tape::seeded(seed));
+        let since_ping_ns = time_of(&outcome, "an outage").as_nanos() % interval.as_nanos();
+        assert!(since_ping_ns <= 1_000, "{}", outcome.timeline);
     }
 }
