@@ -45,11 +45,8 @@ fn simulate(Args { seeds, report, mistakes }: Args) -> Result<ExitCode, Box<dyn 
     let configs = [0, 1, 2].map(|id| Config { id: NodeId(id), nodes: 3, mistakes });
     eprintln!("simulating up to {seeds} seeds ...");
 
-    let test = Campaign::<Node>::new(&configs).compare_replicas(|node| node.counter.clone()).test(
-        &COUNTER,
-        generate,
-        |response| Some(response.outcome),
-    );
+    let campaign = Campaign::<Node>::new(&configs).compare_replicas(|node| node.counter.clone());
+    let test = campaign.test(&COUNTER, generate, |response| Some(response.outcome));
     let report = test.simulate(0..seeds)?;
     println!("{report}");
 

@@ -101,7 +101,9 @@ fn minimized_run_has_randomness_after_healing() {
 #[test]
 fn silent_nodes_may_take_longer_than_the_progress_limit() {
     let run = |pattern: &str| {
+        // The pattern counts from the end of a chaos phase that no outage extends.
         let campaign = Campaign::<Ticker>::new(&[None])
+            .trial(Trial { faults: "-outage".parse().unwrap(), ..Trial::default() })
             .eventually("first", SECOND, Duration::ZERO, |_| Ok(()))
             .eventually("second", 100 * SECOND, 100 * SECOND, following(pattern));
         campaign.test_nodes(|_, _| ()).probe_each_node().simulate(0..3).unwrap()

@@ -236,11 +236,11 @@ fn waiting_for_a_longer_timer_is_no_violation() {
 }
 
 /// The reports of seeds that each have a partition of the busiest node.
-fn partitions<const N: usize>(options: Options) -> [SimulationReport; 4] {
+fn partitions<const N: usize>(options: Options) -> Vec<SimulationReport> {
     let configs = options.configs::<N>();
     let trial = Trial { faults: "outage".parse().unwrap(), ..Trial::default() };
     let test = test(Campaign::new(&configs).trial(trial));
-    [0, 12, 24, 36].map(|seed| test.simulate(seed..seed + 1).unwrap())
+    (0..144).step_by(12).map(|seed| test.simulate(seed..seed + 1).unwrap()).collect()
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn outage_waits_for_a_slow_start() {
 
 #[test]
 fn outage_hits_the_busiest_node() {
-    let options = Options { first: 7, ..Options::with_timeout(Duration::from_secs(10)) };
-    let found = partitions::<9>(options).iter().filter(|it| it.failure.is_some()).count();
-    assert!(found >= 3, "{found}");
+    let options = Options { first: 3, ..Options::with_timeout(Duration::from_secs(10)) };
+    let found = partitions::<5>(options).iter().filter(|it| it.failure.is_some()).count();
+    assert!(found >= 8, "{found}");
 }
