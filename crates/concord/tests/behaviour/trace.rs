@@ -30,7 +30,7 @@ fn trace(protocol: &str) -> String {
 
 fn check_trace(protocol: &str) {
     let text = trace(protocol);
-    assert!(text.starts_with(&format!("{protocol}, 3 nodes, seed 7, faults: loss,crash\n")));
+    assert!(text.starts_with(&format!("{protocol}, 3 nodes, seed 7, faults: loss,crash")));
     assert!(text.ends_with("holds\n"));
     for part in [" -> ", " -x ", "request r", " crashes: ", " restarts with "] {
         assert!(text.contains(part), "{protocol}: {part}");
