@@ -73,6 +73,11 @@ impl Budgets {
         Ok(())
     }
 
+    /// Whether the timer of this node may fire.
+    pub(crate) fn can_wake(&self, node: NodeId) -> bool {
+        self.timeout_nodes.as_ref().is_none_or(|nodes| nodes.contains(&node))
+    }
+
     /// The budgets at the start of a trace.
     pub(crate) const fn remaining(&self) -> Remaining {
         let mut remaining = [0; COSTS];

@@ -8,7 +8,8 @@ use transport::environment::Choose;
 /// A call of `choose`: its place in the source code, and the number of alternatives.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Draw {
-    site: &'static Location<'static>,
+    /// `None` for the combined choices of a node's first step.
+    pub(crate) site: Option<&'static Location<'static>>,
     pub(crate) choices: u64,
 }
 
@@ -44,7 +45,7 @@ impl Choose for Tape {
             return 0;
         }
         let choice = self.script.get(self.drawn.len()).copied().unwrap_or(0);
-        self.drawn.push(Draw { site: Location::caller(), choices: n });
+        self.drawn.push(Draw { site: Some(Location::caller()), choices: n });
         choice.min(n - 1)
     }
 }

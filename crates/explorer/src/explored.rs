@@ -1,10 +1,12 @@
 //! Results of model checking: statistics, verdicts and counterexamples.
 
 use core::fmt::{self, Debug, Display};
+use core::panic::Location;
 
 use transport::NodeId;
 
 use crate::moves::Timers;
+use crate::steps::CHOICES_MAX;
 use crate::{Budgets, Explorable, TraceStep};
 
 /// The statistics of a search.
@@ -35,7 +37,7 @@ pub enum StopReason {
     Stopped,
 }
 
-/// A nondeterministic choice that was not enumerated, and is not a randomized timeout.
+/// A nondeterministic choice that was not enumerated, and is not recognized as a randomized timeout.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Untried {
@@ -43,6 +45,21 @@ pub struct Untried {
     pub node: NodeId,
     /// The number of alternatives.
     pub choices: u64,
+    /// The call of `choose`. `None` if the nodes have too many combinations of choices at startup.
+    pub site: Option<&'static Location<'static>>,
+}
+
+impl Display for Untried {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { node, choices, site } = self;
+        let site = site.map_or_else(|| "startup".to_owned(), ToString::to_string);
+        write!(
+            f,
+            "{node} chooses one of {choices} numbers, and only the first was tried (at {site}): \
+             choose among fewer, at most {CHOICES_MAX}, or remove the choice from \
+             `Explored::untried` if its value cannot matter"
+        )
+    }
 }
 
 /// A part of the model that a search has not exercised.
@@ -149,9 +166,7 @@ impl<P: Explorable> Explored<P> {
         doubts.extend(
             unchecked.map(|name| format!("not checked, because no state was quiescent: {name}")),
         );
-        doubts.extend(self.untried.iter().map(|Untried { node, choices }| {
-            format!("{node} chooses one of {choices} numbers, and only the first was tried")
-        }));
+        doubts.extend(self.untried.iter().map(Untried::to_string));
         doubts.extend(self.gaps.iter().map(Gap::to_string));
         doubts
     }

@@ -102,8 +102,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// Allows this many timeouts per trace, on any nodes and in any order. With 0, no timer
     /// fires.
     ///
-    /// The default is one timeout. If that search finds no violation, it is repeated with one more
-    /// timeout each time, up to 16, until the searches have used 100,000 states.
+    /// The default is one timeout. If that search finds no violation, it is repeated with more
+    /// timeouts, up to 255, while it fits in 100,000 states.
     /// [`Explored::budgets`] has the number that was checked completely.
     #[must_use]
     pub const fn with_wakes(mut self, wakes: u8) -> Self {
@@ -276,13 +276,9 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
             records[index.ok_or(ExploreError::Stranger { node })?] = written;
         }
 
-        let node_mask = |nodes: Option<&Vec<NodeId>>| {
-            let is_included = |id: &NodeId| nodes.is_none_or(|nodes| nodes.contains(id));
-            self.ids.iter().map(is_included).collect()
-        };
+        let can_crash = |id| budgets.crash_nodes.as_ref().is_none_or(|nodes| nodes.contains(id));
         let setup = Rc::new(Setup {
-            can_crash: node_mask(budgets.crash_nodes.as_ref()),
-            can_wake: node_mask(budgets.timeout_nodes.as_ref()),
+            can_crash: self.ids.iter().map(can_crash).collect(),
             ids: self.ids,
             configs: self.configs,
             records,
@@ -293,14 +289,14 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         let rounds = Rounds {
             setup,
             clients: self.clients,
-            budgets,
             has_fixed_wakes: self.has_fixed_wakes,
             has_fixed_disks: self.has_fixed_disks,
             rules: self.rules,
             should_continue: &mut should_continue,
             is_exact: false,
+            has_record: false,
         };
-        rounds.run(self.states_max)
+        rounds.run(budgets, self.states_max)
     }
 
     fn check(&self) -> Result<(), ExploreError> {

@@ -10,6 +10,7 @@
 use std::cell::Cell;
 
 use crate::budget::{BudgetTable, Cost, Remaining};
+use crate::choices::Draw;
 use crate::network::Network;
 use crate::steps::{Outcome, StepInput, Steps};
 use crate::{Clients, Explorable, ExploreError};
@@ -69,6 +70,8 @@ pub(crate) struct Moves<P: Explorable, C> {
     pub(crate) budgets: BudgetTable,
     /// The initial budgets.
     pub(crate) remaining: Remaining,
+    /// Which nodes may time out.
+    pub(crate) can_wake: Vec<bool>,
     /// Whether the reductions for ignored and lost messages are disabled.
     pub(crate) is_exact: bool,
     /// Whether a lost message can violate a property.
@@ -103,7 +106,9 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
         for node_index in 0..self.nodes() {
             let mut ids = self.steps.start(node_index)?;
             if ids.len() * starts.len() > STATES_MAX {
-                self.steps.untried.insert((node_index, ids.len() as u64));
+                self.steps
+                    .untried
+                    .insert((node_index, Draw { site: None, choices: ids.len() as u64 }));
                 ids.end = ids.start + 1;
             }
             for before in std::mem::take(&mut starts) {
@@ -140,12 +145,12 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
             if unsynced > 0 {
                 self.add(state, remaining, Action::Sync { node_index }, transitions)?;
             }
-            let can_wake = remaining.has(Cost::Wake) && self.steps.setup.can_wake[node_index];
+            let can_wake = remaining.has(Cost::Wake) && self.can_wake[node_index];
             if has_timer && can_wake {
                 self.add(state, remaining, Action::Wake { node_index }, transitions)?;
             }
             self.hit_time_budget |= has_timer && !can_wake;
-            if has_timer && self.steps.setup.can_wake[node_index] {
+            if has_timer && self.can_wake[node_index] {
                 let timers = if can_wake { Timers::WithinBudget } else { Timers::BeyondBudget };
                 self.timers = self.timers.max(timers);
             }

@@ -7,6 +7,7 @@
 //! 4. If a property inspects the in-flight messages, the search restarts without the state-space
 //!    reductions for ignored and lost messages (see `moves.rs`).
 
+use crate::choices::Draw;
 use crate::explored::{Counts, Explored, Gap, StopReason, Untried, Violation};
 use crate::livelock::find_livelock;
 use crate::moves::{Initial, Moves, Timers, Transition};
@@ -89,7 +90,7 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             has_record: self.moves.steps.has_record,
             misaddressed: self.moves.steps.misaddressed,
             untried: untried
-                .map(|(index, choices)| Untried { node: ids[index], choices })
+                .map(|(index, Draw { site, choices })| Untried { node: ids[index], choices, site })
                 .collect(),
         }))
     }

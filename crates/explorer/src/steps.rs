@@ -23,7 +23,7 @@ use crate::local::{Disks, LocalState, Output, Stepped};
 use crate::{Clients, Explorable, ExploreError};
 
 /// A choice among more values than this is not enumerated.
-const CHOICES_MAX: u64 = 64;
+pub(crate) const CHOICES_MAX: u64 = 64;
 
 /// The maximum number of outcomes of one step. Further choices are reported as untried.
 const OUTCOMES_MAX: usize = 1024;
@@ -81,9 +81,8 @@ pub(crate) struct Setup<P: Explorable> {
     pub(crate) configs: Vec<P::Config>,
     /// The initial records of each node.
     pub(crate) records: Vec<Vec<P::Record>>,
-    /// Which nodes may crash, and which may time out.
+    /// Which nodes may crash.
     pub(crate) can_crash: Vec<bool>,
-    pub(crate) can_wake: Vec<bool>,
     /// Whether the budgets allow a pause, and a crash.
     pub(crate) pauses: bool,
     pub(crate) crashes: bool,
@@ -109,8 +108,8 @@ pub(crate) struct Steps<P: Explorable, C> {
     pub(crate) outcomes: Vec<Outcome>,
     scripts: Interner<Vec<u64>>,
     lists: Vec<u32>,
-    /// Choices that were not enumerated: the node index, and the number of alternatives.
-    pub(crate) untried: BTreeSet<(usize, u64)>,
+    /// Choices that were not enumerated, with the node index.
+    pub(crate) untried: BTreeSet<(usize, Draw)>,
     /// Large choices without a visible effect in some step, with the node index. They are untried
     /// too, unless they are among the `timeouts`.
     hidden: BTreeSet<(usize, Draw)>,
@@ -271,7 +270,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
                     || other_output != output
                     || !local.has_same_writes(&other)
                 {
-                    self.untried.insert((node_index, choices));
+                    self.untried.insert((node_index, draw));
                 } else if other.deadline() == local.deadline() {
                     self.hidden.insert((node_index, draw));
                 } else {
@@ -374,10 +373,9 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
     }
 
     /// All choices that were not enumerated, except randomized timeouts.
-    pub(crate) fn untried(&self) -> BTreeSet<(usize, u64)> {
+    pub(crate) fn untried(&self) -> BTreeSet<(usize, Draw)> {
         let hidden = self.hidden.iter().filter(|(_, draw)| !self.timeouts.contains(draw));
-        let hidden = hidden.map(|(node_index, draw)| (*node_index, draw.choices));
-        hidden.chain(self.untried.iter().copied()).collect()
+        hidden.chain(&self.untried).copied().collect()
     }
 
     /// The process's choices in this step. Any further choices were 0.

@@ -4,7 +4,7 @@
 use core::convert::Infallible;
 use core::time::Duration;
 
-use explorer::{Explorer, StopReason};
+use explorer::{Explorer, Requests, StopReason};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
 const PRIMARY: NodeId = NodeId(0);
@@ -16,8 +16,8 @@ const INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Node {
     id: NodeId,
-    misses: u8,
-    misses_max: u8,
+    misses: u16,
+    misses_max: u16,
     due: Option<Time>,
 }
 
@@ -29,6 +29,11 @@ impl Process for Node {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
+            Input::Request(()) => {
+                cx.persist(());
+                return;
+            }
+            Input::Durable(_) => return,
             _ if self.id == PRIMARY => cx.send(STANDBY, ()),
             Input::Wake => self.misses += 1,
             _ => self.misses = 0,
@@ -42,16 +47,21 @@ impl Process for Node {
 }
 
 impl Recover for Node {
-    type Config = (NodeId, u8);
+    type Config = (NodeId, u16);
     type Error = Infallible;
 
-    fn recover(&(id, misses_max): &(NodeId, u8), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
+    fn recover(&(id, misses_max): &(NodeId, u16), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
         Ok(Self { id, misses: 0, misses_max, due: None })
     }
 }
 
-fn failover(misses_max: u8) -> Explorer<Node> {
-    Explorer::<Node>::new([PRIMARY, STANDBY], |id| (id, misses_max), ())
+fn failover(misses_max: u16) -> Explorer<Node, Requests<()>> {
+    failover_with_writes(misses_max, 0)
+}
+
+fn failover_with_writes(misses_max: u16, writes: usize) -> Explorer<Node, Requests<()>> {
+    let clients = Requests::new(vec![(PRIMARY, ()); writes]);
+    Explorer::<Node, _>::new([PRIMARY, STANDBY], |id| (id, misses_max), clients)
         .always("one primary", |view| view.nodes().all(|(_, node)| node.misses < node.misses_max))
 }
 
@@ -59,9 +69,46 @@ fn failover(misses_max: u8) -> Explorer<Node> {
 fn default_timeouts_split_the_brain() {
     for misses in [1, 3, 10] {
         let explored = failover(misses).run().unwrap();
-        assert_eq!(explored.budgets.wakes, misses);
+        assert!(explored.budgets.wakes < 16, "{explored}");
         assert_eq!(explored.violation.expect("two primaries").way.len(), usize::from(misses));
     }
+}
+
+#[test]
+fn timeout_of_many_ticks_splits_the_brain() {
+    for misses in [30, 100] {
+        let violation = failover(misses).run().unwrap().violation;
+        assert_eq!(violation.expect("two primaries").way.len(), usize::from(misses));
+    }
+}
+
+#[test]
+fn too_many_slow_disk_states_leave_timeouts_to_fast_disks() {
+    let model = || failover_with_writes(u16::MAX, 30).with_pauses(0);
+    let states = |model: Explorer<_, _>| model.with_wakes(1).run().unwrap().counts.states;
+    let (fast, slow) = (states(model().with_fast_disks()), states(model().with_slow_disks()));
+
+    // The first limit ends the first round with slow disks, and the second one the next.
+    for (states_max, disks) in [(slow, "fast disks"), (fast + slow + 1, "slow disks")] {
+        let explored = model().with_states_max(states_max).run().unwrap();
+        assert!(explored.holds() && explored.to_string().ends_with(disks), "{explored}");
+
+        let model = model().with_states_max(states_max).always("one node times out", |view| {
+            view.nodes().any(|(_, node)| node.due == Some(Time::ZERO + INTERVAL))
+        });
+        let explored = model.run().unwrap();
+        assert!(explored.violation.is_some() && explored.budgets.wakes == 2, "{explored}");
+    }
+}
+
+#[test]
+fn stop_ends_all_rounds() {
+    let mut calls = 0;
+    let explored = failover_with_writes(u16::MAX, 1).run_while(|_| {
+        calls += 1;
+        calls == 1
+    });
+    assert_eq!((explored.unwrap().budgets.wakes, calls), (1, 2));
 }
 
 #[test]
@@ -78,17 +125,17 @@ fn explicit_budget_is_kept_and_printed() {
 
 #[test]
 fn periodic_timer_holds_with_last_complete_budget() {
-    let explored = failover(u8::MAX).with_wakes_only_at([STANDBY]).run().unwrap();
-    assert!(explored.holds() && explored.budgets.wakes == 16, "{explored}");
+    let explored = failover(u16::MAX).with_wakes_only_at([STANDBY]).with_pauses(0).run().unwrap();
+    assert!(explored.holds() && explored.budgets.wakes > 100, "{explored}");
 
-    let explored = failover(u8::MAX).with_states_max(200).run().unwrap();
+    let explored = failover(u16::MAX).with_states_max(200).run().unwrap();
     assert!(explored.holds() && (2..16).contains(&explored.budgets.wakes), "{explored}");
-    let fixed = failover(u8::MAX).with_wakes(explored.budgets.wakes).run().unwrap();
+    let fixed = failover(u16::MAX).with_wakes(explored.budgets.wakes).run().unwrap();
     assert_eq!(explored.counts, fixed.counts);
 }
 
 #[test]
 fn incomplete_first_round_is_inconclusive() {
-    let explored = failover(u8::MAX).with_states_max(2).run().unwrap();
+    let explored = failover(u16::MAX).with_states_max(2).run().unwrap();
     assert_eq!((explored.stop_reason, explored.budgets.wakes), (StopReason::StatesMax, 1));
 }

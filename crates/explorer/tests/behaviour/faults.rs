@@ -121,7 +121,7 @@ fn crash_before_fsync_exposes_early_response() {
     assert!(explore(CORRECT, CRASHES).holds());
     let early = Config { responds_early: true, ..CORRECT };
     assert!(explore(early, |explorer| explorer.with_crashes(2).with_fast_disks()).holds());
-    assert!(explore(early, |explorer| explorer).holds(), "no node crashes");
+    assert!(explore(early, Explorer::with_slow_disks).holds(), "no node crashes");
     let violation = explore(early, CRASHES).violation.unwrap();
     assert_eq!(violation.rule, "no acknowledged increment is lost");
     assert!(matches!(violation.way[1].cause, Cause::Crashed { lost: 1, .. }));

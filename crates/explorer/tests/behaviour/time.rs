@@ -108,6 +108,8 @@ enum Draw {
     TimeoutTwice,
     /// A randomized timeout, and a stored number from the same range.
     TimeoutAndStored,
+    /// A randomized timeout that is always later than another timer.
+    HiddenTimeout,
 }
 
 impl Chooser {
@@ -135,6 +137,10 @@ impl Process for Chooser {
             (Input::Request(()), Draw::TimeoutAndStored) => {
                 self.set_timer(cx);
                 self.chosen = cx.choose(100);
+            }
+            (Input::Request(()), Draw::HiddenTimeout) => {
+                self.set_timer(cx);
+                self.deadline = self.deadline.min(Some(cx.now().plus_nanos(10)));
             }
             (Input::Request(()), Draw::Stored) => self.chosen = cx.choose(100),
             (Input::Request(()), Draw::Rare) => self.chosen = u64::from(cx.choose(100) == 42),
@@ -186,14 +192,25 @@ fn large_choice_is_reported_unless_timeout() {
         explored.doubts()
     };
     assert_eq!(doubts(Draw::Timeout), [""; 0]);
-    let expected = "n0 chooses one of 18446744073709551615 numbers, and only the first was tried";
-    assert_eq!(doubts(Draw::Id), [expected]);
-
     assert_eq!(doubts(Draw::TimeoutTwice), [""; 0]);
-    for draw in [Draw::Stored, Draw::Rare, Draw::TimeoutAndStored] {
-        let expected = "n0 chooses one of 100 numbers, and only the first was tried";
-        assert_eq!(doubts(draw), [expected], "{draw:?}");
+
+    let draws = [Draw::Stored, Draw::Rare, Draw::TimeoutAndStored].map(|draw| (draw, 100));
+    for (draw, choices) in draws.into_iter().chain([(Draw::Id, u64::MAX)]) {
+        let [doubt] = &doubts(draw)[..] else { panic!("{draw:?} must have one doubt") };
+        let expected = format!("n0 chooses one of {choices} numbers, and only the first was tried");
+        assert!(doubt.starts_with(&expected), "{doubt}");
     }
+}
+
+#[test]
+fn timeout_behind_earlier_timer_has_site_and_remedy() {
+    let mut explored = choosing(Draw::HiddenTimeout).run().unwrap();
+    let doubt = explored.doubts().concat();
+    assert!(doubt.contains(&format!("(at {}:", file!())), "{doubt}");
+    assert!(doubt.contains("at most 64") && doubt.contains("`Explored::untried`"), "{doubt}");
+
+    explored.untried.retain(|untried| untried.site.is_none_or(|site| site.file() != file!()));
+    assert!(explored.holds(), "{explored}");
 }
 
 /// Persists each request in a log.

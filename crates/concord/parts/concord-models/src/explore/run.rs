@@ -82,15 +82,16 @@ pub struct Run {
 impl Run {
     /// Describes the cluster size, the faults and the workload.
     pub fn configuration(&self) -> String {
-        format!("{}; {}", self.bounds_text("timeout", "duplicate"), self.requests)
+        let bounds = self.bounds_text("timeout", Some("no timeouts"), "duplicate");
+        format!("{bounds}; {}", self.requests)
     }
 
     /// The cluster size and the faults, as the JSON field `faults` has them.
     pub fn faults(&self) -> String {
-        self.bounds_text("timer", "repeated message")
+        self.bounds_text("timer", None, "repeated message")
     }
 
-    fn bounds_text(&self, timeout: &str, duplicate: &str) -> String {
+    fn bounds_text(&self, timeout: &str, no_timeouts: Option<&str>, duplicate: &str) -> String {
         let Bounds { nodes, wakes, pauses, losses, repeats, crashes, crashing, has_slow_disks } =
             self.bounds;
         let count = |count: u8, one: &str, more: &str| match count {
@@ -105,7 +106,8 @@ impl Run {
         });
         let faults = [
             Some(format!("{nodes} node{}", if nodes == 1 { "" } else { "s" })),
-            count(wakes, timeout, &format!("{timeout}s")).or(Some(format!("no {timeout}s"))),
+            count(wakes, timeout, &format!("{timeout}s"))
+                .or_else(|| no_timeouts.map(str::to_owned)),
             count(pauses, "pause", "pauses"),
             count(losses, "lost message", "lost messages"),
             count(repeats, duplicate, &format!("{duplicate}s")),
@@ -220,9 +222,8 @@ where
         .with_losses(bounds.losses)
         .with_repeats(bounds.repeats)
         .with_crashes(bounds.crashes);
-    if !bounds.has_slow_disks {
-        explorer = explorer.with_fast_disks();
-    }
+    explorer =
+        if bounds.has_slow_disks { explorer.with_slow_disks() } else { explorer.with_fast_disks() };
     if let Some(node) = bounds.crashing {
         explorer = explorer.with_crashes_only_at([NodeId(node)]);
     }
