@@ -94,7 +94,8 @@ fn too_many_slow_disk_states_leave_timeouts_to_fast_disks() {
         assert!(explored.holds() && explored.to_string().ends_with(disks), "{explored}");
 
         let model = model().with_states_max(states_max).always("one node times out", |view| {
-            view.nodes().any(|(_, node)| node.due == Some(Time::ZERO + INTERVAL))
+            let is_late = view.clients().open().is_empty();
+            !is_late || view.nodes().any(|(_, node)| node.due == Some(Time::ZERO + INTERVAL))
         });
         let explored = model.run().unwrap();
         assert!(explored.violation.is_some() && explored.budgets.wakes == 2, "{explored}");
