@@ -21,7 +21,7 @@
 //! # Warm runs
 //!
 //! A node may serve an observation only from a cache. So each case also has *warm* runs, which start
-//! after observations at each node, and after a write at the observer's node. If such a run is not
+//! after one and after many observations at each node, and after a write at the observer's node. If such a run is not
 //! linearizable, it replaces the finding of the *cold* run. Nothing else counts: neither its
 //! latencies, nor a request without a response. A cache may expire within the settling time, so a
 //! warm run also observes as soon as the update has returned.
@@ -41,6 +41,7 @@ use transport::{NodeId, Time};
 
 use crate::client::{Client, Reply};
 use crate::evidence::{Answered, Case, Control, ControlKind, Finding, Refutation, Splice};
+use crate::long_partition::partitioned;
 use crate::shape::index;
 use crate::subject::{InputOf, OutputOf};
 use crate::warm::WarmStarts;
@@ -50,7 +51,7 @@ use crate::{CapError, Harness, Operation, Settings, Shape, Side, Subject, Witnes
 /// the other nodes.
 ///
 /// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them. Each
-/// placement is repeated up to twice with filled caches.
+/// placement is repeated up to three times with filled caches.
 ///
 /// # Errors
 ///
@@ -117,14 +118,14 @@ impl<'s, S: Subject> Adversary<'s, S> {
         &self.base
     }
 
-    /// The cluster after observations at each node, if that start applies.
+    /// The cluster after one observation at each node, if that start applies.
     pub(crate) const fn warm(&self) -> Option<&Harness<'s, S>> {
-        self.warm.read.as_ref()
+        self.warm.once.as_ref()
     }
 
-    /// The cluster after observations at each node, or else the cold one.
+    /// The cluster after the most observations at each node, or else the cold one.
     pub(crate) fn warmest(&self) -> &Harness<'s, S> {
-        self.warm().unwrap_or(&self.base)
+        self.warm.hot.as_ref().or(self.warm()).unwrap_or(&self.base)
     }
 
     /// The cluster after a write at `node`, if that start applies.
@@ -136,8 +137,8 @@ impl<'s, S: Subject> Adversary<'s, S> {
     pub(crate) fn warm_starts(&self) -> impl Iterator<Item = (&Harness<'s, S>, Side)> {
         let all = Side::EMPTY.complement(self.base.shape().nodes());
         let written = |node| Some((self.written_at(node)?, Client::sticky(node).reach));
-        let read = self.warm().map(|start| (start, all));
-        read.into_iter().chain(all.nodes().filter_map(written))
+        let read = self.warm.once.iter().chain(&self.warm.hot).map(move |start| (start, all));
+        read.chain(all.nodes().filter_map(written))
     }
 
     /// Runs the construction on one split.
@@ -146,57 +147,77 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ///
     /// `side` is empty, or is not a proper subset of the nodes.
     pub fn refute(&self, side: Side) -> Result<Refutation<S::Model>, CapError> {
-        let all = Side::all(self.base.shape().nodes())?;
-        let mut cases = self.run_cases(&self.base, Caches::Cold, side, all)?;
-
-        for (start, observers) in self.warm_starts() {
-            if cases.iter().all(|case| case.finding.is_stale()) {
-                break;
+        let nodes = self.base.shape().nodes();
+        let shape = Shape::split(nodes, side)?;
+        let cut = partitioned(&self.base, &shape)?;
+        let mut cases = Vec::new();
+        for reach in [side, side.complement(nodes)] {
+            for home in reach.nodes() {
+                let client = Client { home, reach };
+                cases.extend(self.refute_from(&cut, Caches::Cold, client, reach.complement(nodes)));
             }
-            let observed = cases.iter_mut().filter(|case| observers.contains(case.observe_at));
-            for (case, warm) in
-                observed.zip(self.run_cases(start, Caches::Warm, side, observers)?)
-            {
-                case.finding.replace_if_stale(warm.finding);
+        }
+
+        // An update that fails at one warm start is not tried at the later ones.
+        let mut blocked = Side::EMPTY;
+        for (start, observers) in self.warm_starts() {
+            let cut = partitioned(start, &shape)?;
+            for reach in [side, side.complement(nodes)] {
+                self.refute_warm(&cut, reach, observers, &mut blocked, &mut cases);
             }
         }
         Ok(Refutation { side, cases })
     }
 
-    /// Runs the cases whose observation is at one of the `observers`.
-    fn run_cases(
+    /// Repeats at a warm start the cases with an update in `reach` that may still become stale.
+    fn refute_warm(
         &self,
-        start: &Harness<'s, S>,
-        caches: Caches,
-        side: Side,
+        cut: &Harness<'s, S>,
+        reach: Side,
         observers: Side,
-    ) -> Result<Vec<Case<S::Model>>, CapError> {
-        let nodes = start.shape().nodes();
-        let mut cut = start.clone();
-        cut.cut(&Shape::split(nodes, side)?)?;
-
-        let mut cases = Vec::new();
-        for update_side in [side, side.complement(nodes)] {
-            if update_side.includes(observers) {
-                continue;
-            }
-            for home in update_side.nodes() {
-                let client = Client { home, reach: update_side };
-                self.refute_from(&cut, caches, client, observers, &mut cases);
+        blocked: &mut Side,
+        cases: &mut [Case<S::Model>],
+    ) {
+        let mut serving = Side::EMPTY;
+        for home in observers.nodes() {
+            let is_open = |case: &Case<_>| {
+                case.observe_at == home
+                    && reach.contains(case.update_at)
+                    && !blocked.contains(case.update_at)
+                    && !case.finding.is_stale()
+            };
+            let observer = Client { home, reach: reach.complement(cut.shape().nodes()) };
+            if cases.iter().any(is_open) && is_served(cut, observer) {
+                serving.insert(home);
             }
         }
-        Ok(cases)
+
+        for home in reach.nodes() {
+            if serving == Side::EMPTY || blocked.contains(home) {
+                continue;
+            }
+            for warm in self.refute_from(cut, Caches::Warm, Client { home, reach }, serving) {
+                if let Finding::Witness(Witness::Unavailable(request)) = &warm.finding
+                    && request.operation == Operation::Update
+                {
+                    blocked.insert(home);
+                }
+                let clients = |case: &Case<_>| (case.update_at, case.observe_at);
+                if let Some(case) = cases.iter_mut().find(|case| clients(case) == clients(&warm)) {
+                    case.finding.replace_if_stale(warm.finding);
+                }
+            }
+        }
     }
 
-    /// Adds one case per observer on the other side, for the updating `client`.
+    /// Runs one case for each of the `observers` on the other side, for the updating `client`.
     fn refute_from(
         &self,
         cut: &Harness<'s, S>,
         caches: Caches,
         client: Client,
         observers: Side,
-        cases: &mut Vec<Case<S::Model>>,
-    ) {
+    ) -> Vec<Case<S::Model>> {
         let Client { home, reach } = client;
         let mut alone = cut.clone();
         alone.keep_only(reach);
@@ -205,7 +226,8 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let update = client.execute(&mut alone, Operation::Update);
 
         let observe_side = reach.complement(cut.shape().nodes());
-        for observe_at in observe_side.nodes().filter(|&node| observers.contains(node)) {
+        let mut cases = Vec::new();
+        for observe_at in observers.nodes() {
             let observer = Client { home: observe_at, reach: observe_side };
             let finding = match &update {
                 Err(error) => Finding::Inconclusive(error.clone()),
@@ -216,6 +238,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
             };
             cases.push(Case { update_at: home, observe_at, finding });
         }
+        cases
     }
 
     /// Runs steps 3 to 5 of the construction, for an update that completed on its side alone.
@@ -292,7 +315,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let all = Side::all(nodes)?;
         let kind = if nodes == 1 { ControlKind::OneNode } else { ControlKind::NoPartition };
         let settle_ns = self.base.settings().settle_ns;
-        let mut controls = self.run_controls(&self.base, kind, all, settle_ns);
+        let mut controls = self.run_controls(&self.base, kind, all, all, settle_ns);
 
         for side in splits(nodes)? {
             for served in [side, side.complement(nodes)] {
@@ -300,7 +323,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
                     let mut cut = self.base.clone();
                     cut.cut(&Shape::split(nodes, side)?)?;
                     let kind = ControlKind::ServedSide(served);
-                    controls.extend(self.run_controls(&cut, kind, served, settle_ns));
+                    controls.extend(self.run_controls(&cut, kind, served, served, settle_ns));
                 }
             }
         }
@@ -326,27 +349,29 @@ impl<'s, S: Subject> Adversary<'s, S> {
         Shape::split(nodes, side)?;
 
         let all = Side::all(nodes)?;
-        let run = |start: &Harness<'s, S>| {
+        let run = |start: &Harness<'s, S>, observers| {
             let mut slow = start.clone();
             slow.delay_across(side, extra_ns);
-            self.run_controls(&slow, ControlKind::BoundedDelay(side), all, 0)
+            self.run_controls(&slow, ControlKind::BoundedDelay(side), all, observers, 0)
         };
 
-        let mut controls = run(&self.base);
-        for (start, _) in self.warm_starts() {
-            for (control, warm) in controls.iter_mut().zip(run(start)) {
+        let mut controls = run(&self.base, all);
+        for (start, observers) in self.warm_starts() {
+            let observed = controls.iter_mut().filter(|it| observers.contains(it.observe_at));
+            for (control, warm) in observed.zip(run(start, observers)) {
                 control.finding.replace_if_stale(warm.finding);
             }
         }
         Ok(controls)
     }
 
-    /// Runs a control for every pair of clients in `reach`, with no node frozen.
+    /// Runs a control for every client in `reach` and each of the `observers`, with no node frozen.
     fn run_controls(
         &self,
         start: &Harness<'s, S>,
         kind: ControlKind,
         reach: Side,
+        observers: Side,
         settle_ns: u64,
     ) -> Vec<Control<S::Model>> {
         let mut controls = Vec::new();
@@ -360,7 +385,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
                 Ok(reply)
             });
 
-            for observe_at in reach.nodes() {
+            for observe_at in observers.nodes() {
                 let observer = Client { home: observe_at, reach };
                 let finding = self
                     .run_control(&updated, &update, observer)
@@ -422,6 +447,14 @@ impl<'s, S: Subject> Adversary<'s, S> {
     fn observation_time(&self, at: Time) -> Time {
         at.plus_nanos(self.base.settings().settle_ns.max(1))
     }
+}
+
+/// Whether the observer gets a response in one of two attempts. They span the times at which a
+/// case observes.
+fn is_served<S: Subject>(cut: &Harness<'_, S>, observer: Client) -> bool {
+    let mut alone = cut.clone();
+    alone.keep_only(observer.reach);
+    (0..2).any(|_| !matches!(observer.execute(&mut alone, Operation::Observe), Ok(Err(_))))
 }
 
 /// Converts an operation to a history entry. Entry 0 returns before entry 1 is invoked.

@@ -59,6 +59,8 @@ pub struct Harness<'s, S: Subject> {
     /// The number of events scheduled so far, which orders simultaneous events.
     scheduled: u64,
     now: Time,
+    /// The time at which the last timer fired.
+    woken_at: Time,
     shape: Shape,
     /// Extra delay of messages that leave or enter this side.
     slow: Option<(Side, u64)>,
@@ -118,6 +120,7 @@ impl<'s, S: Subject> Harness<'s, S> {
             queue: BTreeMap::new(),
             scheduled: 0,
             now: Time::ZERO,
+            woken_at: Time::ZERO,
             shape,
             slow: None,
             extra_ns: Vec::new(),
@@ -193,11 +196,34 @@ impl<'s, S: Subject> Harness<'s, S> {
     }
 
     /// Allows each node `more` wakes, or as many as it lacks to `total` in this partition. Its
-    /// further timers are postponed until the next call. A wake without an effect counts as an
-    /// eighth.
+    /// further timers are postponed until the next call. A wake without an effect counts as a
+    /// quarter.
     pub(crate) fn ration_wakes(&mut self, total: u64, more: u64) {
         for node in &mut self.nodes {
             node.wakes_max = (total * WAKE_WEIGHT).max(node.wakes + more * WAKE_WEIGHT);
+        }
+    }
+
+    /// Like `run_until`, but an exchange of messages pauses `burst_ns` after the last timer. It
+    /// resumes at the next one, whose node is charged a wake.
+    pub(crate) fn run_in_bursts(&mut self, until: Time, burst_ns: u64) -> Result<(), CapError> {
+        let mut resumed_at = self.now;
+        loop {
+            let pause_at = resumed_at.max(self.woken_at).plus_nanos(burst_ns);
+            if self.step(pause_at.min(until))? {
+                continue;
+            }
+
+            let Some((due, node)) = self.next_timer().filter(|&(due, _)| due <= until) else {
+                self.now = self.now.max(until);
+                return Ok(());
+            };
+            // The exchange may move the timer again and again, so that it never fires.
+            if !self.queue.is_empty() {
+                self.nodes[index(node)].wakes += WAKE_WEIGHT;
+            }
+            self.now = due;
+            resumed_at = due;
         }
     }
 
@@ -290,6 +316,7 @@ impl<'s, S: Subject> Harness<'s, S> {
         if let (true, Some((due, node))) = (is_timer_first, timer) {
             if due <= until {
                 self.now = self.now.max(due);
+                self.woken_at = self.now;
                 self.input(node, Input::Wake)?;
                 return Ok(true);
             }
@@ -473,6 +500,7 @@ impl<S: Subject> Clone for Harness<'_, S> {
             queue: self.queue.clone(),
             scheduled: self.scheduled,
             now: self.now,
+            woken_at: self.woken_at,
             shape: self.shape.clone(),
             slow: self.slow,
             extra_ns: self.extra_ns.clone(),

@@ -14,7 +14,8 @@
 //! A lease may outlast a failover only briefly. So the first time at which an arriving client's
 //! update succeeds is found by bisection, and the observations begin as soon as it has returned.
 //!
-//! The search starts from warm caches. It is repeated after a write at each node of B.
+//! The search starts from warm caches. It is repeated after a write at each node of B. If both
+//! operations complete, it is repeated with punctual timers, and only that result counts.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -24,7 +25,7 @@ use transport::{NodeId, RequestId, Time};
 use crate::client::Client;
 use crate::evidence::{Answered, Finding};
 use crate::subject::{OperationResult, OutputOf};
-use crate::timeline::Timeline;
+use crate::timeline::{Pace, Timeline};
 use crate::{Adversary, CapError, Harness, Operation, Shape, Side, Subject};
 
 /// The response that a search found, if any.
@@ -49,21 +50,21 @@ impl<S: Subject> Adversary<'_, S> {
         observe_sides: &[Side],
     ) -> Result<Vec<Finding<S::Model>>, CapError> {
         let cut = partitioned(self.warmest(), shape)?;
-        let Some(update) = first_response(&cut, update_side, Operation::Update, cut.now())? else {
+        let Some(update) = first_update(&cut, update_side, Pace::Rationed)? else {
             return Ok(Vec::new());
         };
 
         let mut findings = Vec::new();
         for &observe_side in observe_sides {
-            let mut finding = self.observe_after(&cut, update.clone(), observe_side)?;
+            let mut finding = self.observe_after(&cut, &update, [update_side, observe_side])?;
             for start in observe_side.nodes().filter_map(|node| self.written_at(node)) {
                 if finding.as_ref().is_some_and(Finding::is_stale) {
                     break;
                 }
                 let cut = partitioned(start, shape)?;
-                let update = first_response(&cut, update_side, Operation::Update, cut.now())?;
-                if let Some(update) = update {
-                    finding = self.observe_after(&cut, update, observe_side)?.or(finding);
+                if let Some(update) = first_update(&cut, update_side, Pace::Rationed)? {
+                    finding =
+                        self.observe_after(&cut, &update, [update_side, observe_side])?.or(finding);
                 }
             }
             findings.extend(finding);
@@ -79,17 +80,28 @@ impl<S: Subject> Adversary<'_, S> {
         operation: Operation,
     ) -> Result<bool, CapError> {
         let cut = partitioned(self.warmest(), shape)?;
-        Ok(first_response(&cut, side, operation, cut.now())?.is_some())
+        Ok(first_response(&cut, side, operation, cut.now(), Pace::Rationed)?.is_some())
     }
 
+    /// Searches for an observation after `update`, and then repeats both with punctual timers.
     fn observe_after(
         &self,
         cut: &Harness<'_, S>,
-        update: Answered<OutputOf<S>>,
-        side: Side,
+        update: &Answered<OutputOf<S>>,
+        [update_side, observe_side]: [Side; 2],
     ) -> Result<Option<Finding<S::Model>>, CapError> {
-        let observe = first_response(cut, side, Operation::Observe, update.at.plus_nanos(1))?;
-        observe.map(|observe| self.check_history(update, observe, 0)).transpose()
+        let observe = |update: &Answered<_>, pace| {
+            first_response(cut, observe_side, Operation::Observe, update.at.plus_nanos(1), pace)
+        };
+        let Some(rationed) = observe(update, Pace::Rationed)? else {
+            return Ok(None);
+        };
+
+        let pace = Pace::Punctual { end: rationed.at };
+        let Some(update) = first_update(cut, update_side, pace)? else {
+            return Ok(None);
+        };
+        observe(&update, pace)?.map(|observe| self.check_history(update, observe, 0)).transpose()
     }
 }
 
@@ -136,6 +148,10 @@ pub(crate) fn probe<S: Subject>(
     }))
 }
 
+fn first_update<S: Subject>(cut: &Harness<'_, S>, side: Side, pace: Pace) -> Found<S> {
+    first_response(cut, side, Operation::Update, cut.now(), pace)
+}
+
 /// A response on `side` to a client that begins at `from` or later. For an update, it is the
 /// earliest.
 fn first_response<S: Subject>(
@@ -143,8 +159,9 @@ fn first_response<S: Subject>(
     side: Side,
     operation: Operation,
     from: Time,
+    pace: Pace,
 ) -> Found<S> {
-    let mut timeline = Timeline::new(cut, upstream(cut.shape(), side));
+    let mut timeline = Timeline::new(cut, upstream(cut.shape(), side), pace);
     timeline.skip_to(from)?;
     if let Some(answered) = probe_side(&timeline.harness, side, operation)? {
         return Ok(Some(answered));

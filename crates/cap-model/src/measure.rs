@@ -32,13 +32,13 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use objects::Model;
-use transport::{NodeId, Time};
+use transport::NodeId;
 
 use crate::client::Client;
 use crate::evidence::{Answered, Finding, Splice, Unanswered};
 use crate::long_partition::{partitioned, probe, upstream};
 use crate::subject::OutputOf;
-use crate::timeline::Timeline;
+use crate::timeline::{Pace, Timeline};
 use crate::{Adversary, CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness};
 
 pub use crate::classification::{Availability, Consistency, Latency};
@@ -236,14 +236,22 @@ impl<S: Subject> Adversary<'_, S> {
         let all = Side::all(shape.nodes())?;
         let mut runs = self.run_pairs(&partitioned(self.base(), shape)?, all, all, late_delays)?;
 
-        let mut updaters = all;
-        for (start, observers) in self.warm_starts() {
+        // Waiting for the horizon is expensive. So after the first warm start, a node is left out if
+        // it has not responded so far, unless it now serves an observation promptly.
+        let mut known = [all, all];
+        for (index, (start, filled)) in self.warm_starts().enumerate() {
             let cut = partitioned(start, shape)?;
-            let warm = self.run_pairs(&cut, updaters, observers, late_delays)?;
+            let [updaters, served] = known;
+            let mut observers = Side::EMPTY;
+            for node in filled.nodes() {
+                if served.contains(node) || probe(&cut, node, Operation::Observe)?.is_some() {
+                    observers.insert(node);
+                }
+            }
 
-            // The starts after a write differ from the first only in the observer's cache.
-            if observers == all {
-                updaters = warm.responders(Operation::Update);
+            let warm = self.run_pairs(&cut, updaters, observers, late_delays)?;
+            if index == 0 {
+                known = Operation::BOTH.map(|operation| warm.responders(operation));
             }
             warm.pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
         }
@@ -306,27 +314,51 @@ impl<S: Subject> Adversary<'_, S> {
             return Ok(());
         }
 
-        let mut timeline = Timeline::new(&partitioned(self.warmest(), shape)?, all);
-        for until in [timeline.punctual_end(), Time::MAX] {
-            while timeline.harness.now() < until && timeline.step()? {}
+        let cut = partitioned(self.warmest(), shape)?;
+        let mut timeline = Timeline::new(&cut, all, Pace::Rationed);
+        while timeline.harness.now() < timeline.punctual_end() && timeline.step()? {}
+        let pairs = self.pairs_if_changed(&timeline.harness, &mut known)?;
+        pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
 
-            let mut responders = [Side::EMPTY; 2];
-            for (operation, responders) in Operation::BOTH.into_iter().zip(&mut responders) {
-                for node in all.nodes() {
-                    if probe(&timeline.harness, node, operation)?.is_some() {
-                        responders.insert(node);
-                    }
+        let is_violated = |timeline: &Timeline<'_, S>, known: &mut [Side; 2]| {
+            let pairs = self.pairs_if_changed(&timeline.harness, known)?;
+            Ok::<_, CapError>(pairs.iter().any(|pair| pair.evidence.is_some()))
+        };
+        let mut last = timeline.clone();
+        while last.step()? {}
+        if !is_violated(&last, &mut known.clone())? {
+            return Ok(());
+        }
+
+        // Find the first step with a violation, and run up to it again with punctual timers.
+        while timeline.step()? && !is_violated(&timeline, &mut known)? {}
+        let mut punctual = Timeline::new(&cut, all, Pace::Punctual { end: timeline.harness.now() });
+        while punctual.step()? {}
+        let pairs = self.run_pairs(&punctual.harness, all, all, 0)?.pairs;
+        pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
+        Ok(())
+    }
+
+    /// Runs step 3, unless the nodes that serve each operation are the `known` ones. Updates those.
+    fn pairs_if_changed(
+        &self,
+        cut: &Harness<'_, S>,
+        known: &mut [Side; 2],
+    ) -> Result<Vec<Pair<S::Model>>, CapError> {
+        let mut responders = [Side::EMPTY; 2];
+        for (operation, responders) in Operation::BOTH.into_iter().zip(&mut responders) {
+            for node in (0..cut.shape().nodes()).map(NodeId) {
+                if probe(cut, node, operation)?.is_some() {
+                    responders.insert(node);
                 }
             }
-
-            if responders != known {
-                let [updaters, observers] = responders;
-                let late = self.run_pairs(&timeline.harness, updaters, observers, 0)?;
-                late.pairs.into_iter().for_each(|pair| runs.keep_worst(pair));
-                known = responders;
-            }
         }
-        Ok(())
+
+        if core::mem::replace(known, responders) == responders {
+            return Ok(Vec::new());
+        }
+        let [updaters, observers] = responders;
+        Ok(self.run_pairs(cut, updaters, observers, 0)?.pairs)
     }
 
     /// Runs steps 3 and 4 in a partitioned cluster, for the clients of these nodes.

@@ -1,13 +1,14 @@
 //! The timeline of a long partition: advances a cluster in *steps* until its timers have fired.
 //!
 //! A process shows only its next deadline, so a heartbeat hides every later timer of its node. A
-//! timeline therefore always covers two days, and saves work by delaying frequent timers. The
-//! `Process` contract allows that: a wake may be late.
+//! timeline therefore always covers two days, and saves work by delaying frequent timers and endless
+//! exchanges of messages. A delay can break a correct lease that counts ticks. So a violation counts
+//! only if it recurs at the [`Pace::Punctual`], which delays nothing.
 //!
 //! | phase | ends | length of a step | timers |
 //! |---|---|---|---|
 //! | punctual | after 60 s plus `Settings::horizon_ns` | a quarter of the partition's age | on time |
-//! | rationed | after two days | the partition's age | a node that has had 512 wakes gets only a few in each step |
+//! | rationed | after two days | the partition's age | a node that has had 1,024 wakes gets only a few in each step; an exchange of messages pauses 32 hops after the last wake |
 //! | extended | at the latest deadline that was pending after two days | the same | the same |
 //!
 //! A step also ends just after a deadline, up to 16 times for each node, and even after the last
@@ -19,7 +20,7 @@
 //! - The number of steps is bounded, and each has its own budget of `Settings::events_max`.
 //! - At the end of a step, no node has been overdue without a wake for more than 8 link delays.
 //! - A deadline that is a point in time is reached in every phase. A timeout that counts heartbeats
-//!   is reached only if it ends in the punctual phase, or within 512 wakes. Eight wakes that
+//!   is reached only if it ends in the punctual phase, or within 1,024 wakes. Four wakes that
 //!   send nothing count as one.
 
 use alloc::vec;
@@ -37,19 +38,31 @@ const SPAN_NS: u64 = 48 * 3_600_000_000_000;
 /// The shortest step that does not end at a deadline.
 const STEP_NS_MIN: u64 = 250_000_000;
 /// The number of wakes of each node that are on time in any phase.
-const PUNCTUAL_WAKES: u64 = 512;
+const PUNCTUAL_WAKES: u64 = 1_024;
 /// The further wakes that a node gets at the start of a step, and again shortly before its end.
 const RATION_WAKES: u64 = 4;
 /// The number of steps that may end at the deadlines of one node.
 const TIMER_STEPS: u32 = 16;
 /// The time for the messages that a wake causes, in link delays.
 const REACTION_DELAYS: u64 = 8;
+/// The number of consecutive messages or disk writes after which a rationed exchange pauses.
+const BURST_HOPS: u64 = 32;
+
+/// Whether a timeline may delay events.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Pace {
+    /// It runs through all phases.
+    Rationed,
+    /// It delays nothing, and ends at this time.
+    Punctual { end: Time },
+}
 
 /// A partitioned cluster on its way through the phases.
 pub(crate) struct Timeline<'s, S: Subject> {
     pub(crate) harness: Harness<'s, S>,
     /// The start of the partition.
     origin: Time,
+    pace: Pace,
     end: Time,
     is_extended: bool,
     /// For each node, the number of steps that may still end at its deadline.
@@ -58,13 +71,17 @@ pub(crate) struct Timeline<'s, S: Subject> {
 
 impl<'s, S: Subject> Timeline<'s, S> {
     /// Begins at a cluster that has just been partitioned. Only the nodes in `running` take steps.
-    pub(crate) fn new(cut: &Harness<'s, S>, running: Side) -> Self {
+    pub(crate) fn new(cut: &Harness<'s, S>, running: Side, pace: Pace) -> Self {
         let mut harness = cut.clone();
         harness.keep_only(running);
         Self {
             harness,
             origin: cut.now(),
-            end: cut.now().plus_nanos(SPAN_NS),
+            pace,
+            end: match pace {
+                Pace::Rationed => cut.now().plus_nanos(SPAN_NS),
+                Pace::Punctual { end } => end,
+            },
             is_extended: false,
             timer_steps: vec![TIMER_STEPS; cut.shape().nodes() as usize],
         }
@@ -75,9 +92,10 @@ impl<'s, S: Subject> Timeline<'s, S> {
         self.origin.plus_nanos(PUNCTUAL_NS).plus_nanos(self.harness.settings().horizon_ns)
     }
 
-    /// Advances to `time`, from where the timeline has its full span again.
+    /// Advances to `time`, from where a rationed timeline has its full span again.
     pub(crate) fn skip_to(&mut self, time: Time) -> Result<(), CapError> {
-        self.end = self.end.max(time.plus_nanos(SPAN_NS));
+        let span_ns = if self.pace == Pace::Rationed { SPAN_NS } else { 0 };
+        self.end = self.end.max(time.plus_nanos(span_ns));
         while self.harness.now() < time {
             self.advance(self.regular_stop().min(time))?;
         }
@@ -96,17 +114,25 @@ impl<'s, S: Subject> Timeline<'s, S> {
     /// Takes a step that ends at `stop`, which must not be later than the end of a regular step.
     pub(crate) fn advance(&mut self, stop: Time) -> Result<(), CapError> {
         self.harness.renew_budget();
-        if self.harness.now() >= self.punctual_end() {
-            self.harness.ration_wakes(PUNCTUAL_WAKES, RATION_WAKES);
-            let shortly_before = stop.as_nanos().saturating_sub(self.reaction_ns());
-            self.harness.run_until(Time::from_nanos(shortly_before))?;
-            self.harness.ration_wakes(PUNCTUAL_WAKES, RATION_WAKES);
+        if self.pace != Pace::Rationed || self.harness.now() < self.punctual_end() {
+            return self.harness.run_until(stop);
         }
-        self.harness.run_until(stop)
+
+        let settings = self.harness.settings();
+        let hop_ns = settings.link_delay_ns.max(1).saturating_add(settings.durable_delay_ns);
+        let shortly_before = Time::from_nanos(stop.as_nanos().saturating_sub(self.reaction_ns()));
+        for until in [shortly_before, stop] {
+            self.harness.ration_wakes(PUNCTUAL_WAKES, RATION_WAKES);
+            self.harness.run_in_bursts(until, hop_ns.saturating_mul(BURST_HOPS))?;
+        }
+        Ok(())
     }
 
     fn next_stop(&mut self) -> Option<Time> {
         let now = self.harness.now();
+        if now >= self.end && self.pace != Pace::Rationed {
+            return None;
+        }
         if now >= self.end && !self.is_extended {
             self.is_extended = true;
             self.end = self.harness.deadlines().map(|(due, _)| due).fold(self.end, Time::max);

@@ -2,8 +2,9 @@
 //!
 //! | start | reached by | fills a cache that |
 //! |---|---|---|
-//! | *read* | a [reset](Subject::reset) at the first node that accepts it, then 17 observations at each node | reads fill, even if only for a hot key, or only for a key that exists |
-//! | *written* at a node | the read start, then a reset at that node | a write at that node fills |
+//! | *once* | one observation at each node | a read fills, even if it expires after some hits or skips written keys |
+//! | *hot* | a [reset](Subject::reset) at the first node that accepts it, then 17 observations at each node | reads fill only for a hot key, or only for a key that exists |
+//! | *written* at a node | the hot start, then a reset at that node | a write at that node fills |
 //!
 //! Each node has its own written start, because a write at another node may invalidate its cache.
 //!
@@ -21,15 +22,15 @@ use transport::NodeId;
 use crate::client::Client;
 use crate::{Harness, Operation, Side, Subject};
 
-/// The number of observations at each node. It is prime, so that a cache that is dropped after a
-/// number of hits is rarely empty at the end.
+/// The number of observations at each node in the hot start.
 const READS: u32 = 17;
 /// The time for a reset to reach the nodes that it did not wait for, in link delays.
 const SPREAD_DELAYS: u64 = 4;
 
 /// The warm starts that apply to a subject.
 pub(crate) struct WarmStarts<'s, S: Subject> {
-    pub(crate) read: Option<Harness<'s, S>>,
+    pub(crate) once: Option<Harness<'s, S>>,
+    pub(crate) hot: Option<Harness<'s, S>>,
     /// Indexed by node.
     pub(crate) written: Vec<Option<Harness<'s, S>>>,
 }
@@ -37,15 +38,20 @@ pub(crate) struct WarmStarts<'s, S: Subject> {
 impl<'s, S: Subject> WarmStarts<'s, S> {
     pub(crate) fn new(cold: &Harness<'s, S>) -> Self {
         let nodes = || (0..cold.shape().nodes()).map(NodeId);
+        let once = read_once(cold);
         let first = nodes().find_map(|node| Some((node, reset_at(cold, node)?)));
         let reset = first.filter(|(node, reset)| accepts_update(reset, *node));
         let Some((_, reset)) = reset else {
-            return Self { read: read_everywhere(cold), written: Vec::new() };
+            let hot = once.as_ref().and_then(|(once, readers)| read_often(once, *readers));
+            return Self { once: once.map(|(once, _)| once), hot, written: Vec::new() };
         };
 
-        let read = read_everywhere(&reset).unwrap_or(reset);
-        let written = nodes().map(|node| reset_at(&read, node)).collect();
-        Self { read: Some(read), written }
+        let hot = match read_once(&reset) {
+            Some((read, readers)) => read_often(&read, readers).unwrap_or(read),
+            None => reset,
+        };
+        let written = nodes().map(|node| reset_at(&hot, node)).collect();
+        Self { once: once.map(|(once, _)| once), hot: Some(hot), written }
     }
 }
 
@@ -80,14 +86,15 @@ fn accepts_update<S: Subject>(reset: &Harness<'_, S>, node: NodeId) -> bool {
     last.is_some()
 }
 
-/// The cluster after the observations, or `None` if none completes or one changes the state.
-fn read_everywhere<'s, S: Subject>(start: &Harness<'s, S>) -> Option<Harness<'s, S>> {
+/// The cluster after an observation at each node, and the nodes that completed it. Returns `None` if
+/// none completes or one changes the state.
+fn read_once<'s, S: Subject>(start: &Harness<'s, S>) -> Option<(Harness<'s, S>, Side)> {
     let model = start.subject().model();
     let input = start.subject().input(Operation::Observe);
     let initial = model.initial(&model.key(&input));
 
     let mut warm = None;
-    let mut readers = Vec::new();
+    let mut readers = Side::EMPTY;
     for node in (0..start.shape().nodes()).map(NodeId) {
         // An unanswered observation is undone, so that it neither lingers nor lets caches expire.
         let mut next = warm.as_ref().unwrap_or(start).clone();
@@ -99,21 +106,25 @@ fn read_everywhere<'s, S: Subject>(start: &Harness<'s, S>) -> Option<Harness<'s,
         }
         next.forget_requests();
         warm = Some(next);
-        readers.push(node);
+        readers.insert(node);
     }
+    Some((warm?, readers))
+}
+
+/// The cluster after the remaining observations, or `None` if one fails or changes the state.
+fn read_often<'s, S: Subject>(once: &Harness<'s, S>, readers: Side) -> Option<Harness<'s, S>> {
+    let model = once.subject().model();
+    let input = once.subject().input(Operation::Observe);
+    let initial = model.initial(&model.key(&input));
 
     // The nodes take turns, so that no cache expires while the others are filled.
-    let once = warm?;
     let mut hot = once.clone();
     for _ in 1..READS {
-        for &node in &readers {
+        for node in readers.nodes() {
             hot.renew_budget();
-            let Ok(Ok(observed)) = Client::sticky(node).execute(&mut hot, Operation::Observe)
-            else {
-                return Some(once);
-            };
-            if model.step(&initial, &input, Some(&observed.output)).as_ref() != Some(&initial) {
-                return Some(once);
+            let observed = Client::sticky(node).execute(&mut hot, Operation::Observe).ok()?.ok()?;
+            if model.step(&initial, &input, Some(&observed.output))? != initial {
+                return None;
             }
         }
     }

@@ -11,7 +11,7 @@ use super::trace::{Digest, InputKind, Step};
 
 /// The weight of a wake that sends a message or an event. Any other wake weighs 1: it is cheap, and
 /// may be a tick that counts towards a timeout.
-pub(super) const WAKE_WEIGHT: u64 = 8;
+pub(super) const WAKE_WEIGHT: u64 = 4;
 
 pub(super) struct Node<P: Process> {
     pub(super) process: P,

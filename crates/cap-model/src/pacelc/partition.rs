@@ -114,7 +114,7 @@ pub(super) fn measure<S: Subject>(
 ) -> Result<Splits<S::Model>, CapError> {
     let mut found = measure_from(adversary, adversary.base(), Caches::Cold)?;
 
-    // Of the warm runs, only a violation counts.
+    // Of the warm runs, only a violation counts. The long partitions cover the other warm starts.
     match adversary.warm().map(|warm| measure_from(adversary, warm, Caches::Warm)) {
         Some(Ok(warm)) => {
             for (half, warm) in found.halves.iter_mut().zip(warm.halves) {
@@ -126,12 +126,16 @@ pub(super) fn measure<S: Subject>(
     }
 
     let nodes = adversary.base().shape().nodes();
+    let mut unfinished = None;
     for side in splits(nodes)? {
         for update_side in [side, side.complement(nodes)] {
-            if let Err(error) = found.check_long_partition(adversary, update_side) {
-                found.record_doubt(Doubt::Unfinished(error));
-            }
+            unfinished = found.check_long_partition(adversary, update_side).err().or(unfinished);
         }
+    }
+
+    // Once both operations have a witness, no further run can change their class.
+    if let Some(error) = unfinished.filter(|_| !found.is_all_broken()) {
+        found.record_doubt(Doubt::Unfinished(error));
     }
     Ok(found)
 }
@@ -260,7 +264,7 @@ impl<M: Model + Clone> Splits<M> {
         adversary: &Adversary<'_, S>,
         update_side: Side,
     ) -> Result<(), CapError> {
-        if self.halves.iter().all(|half| half.broken.is_some()) {
+        if self.is_all_broken() {
             return Ok(());
         }
 
@@ -287,6 +291,10 @@ impl<M: Model + Clone> Splits<M> {
             }
         }
         Ok(())
+    }
+
+    fn is_all_broken(&self) -> bool {
+        self.halves.iter().all(|half| half.broken.is_some())
     }
 
     /// Keeps the first validation failure of each kind.

@@ -191,8 +191,22 @@ fn timer_in_stages_is_followed() {
 
 #[test]
 fn timer_behind_a_heartbeat_is_reached() {
-    for timeout in [30 * SECOND, HOUR, 24 * HOUR] {
+    for timeout in [30 * SECOND, HOUR] {
         assert_splits_the_brain(unfenced(Detector::BehindHeartbeat, timeout));
+    }
+    let daily = unfenced(Detector::BehindHeartbeat, 24 * HOUR);
+    assert_splits_the_brain(Rules { heartbeat: 5 * SECOND, ..daily });
+}
+
+#[test]
+fn violation_that_is_too_long_to_repeat_is_a_doubt() {
+    let subject = cluster(2, unfenced(Detector::BehindHeartbeat, 24 * HOUR));
+    let settings = Settings { events_max: 20_000, ..Settings::default() };
+    let adversary = Adversary::new(&subject, &settings).unwrap();
+
+    let exhausted = CapError::EventsExhausted { events_max: 20_000 };
+    for claim in derive(&adversary, &Injection::uniform(2).unwrap()).unwrap().claims {
+        assert_eq!(claim.doubts, [Doubt::Unfinished(exhausted.clone())], "{claim}");
     }
 }
 

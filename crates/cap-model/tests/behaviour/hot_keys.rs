@@ -3,7 +3,7 @@
 use cap_model::measure::Consistency;
 use cap_model::pacelc::{PartitionChoice, classify};
 use cap_model::{
-    Adversary, Operation, RegisterReply, RegisterSubject, Settings, Shape, Side, Witness,
+    Adversary, CapError, Operation, RegisterReply, RegisterSubject, Settings, Shape, Side, Witness,
 };
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
@@ -17,6 +17,12 @@ enum Fill {
     /// A read of a key that has been written.
     ReadOfExisting,
     OwnWrite,
+    /// A read of a key that has never been written.
+    ReadOfUnwritten,
+    /// A read. The entry is dropped after 16 hits.
+    ReadForSomeHits,
+    /// A read. A hit is answered twice, which violates the contract.
+    ReadWithEcho,
 }
 
 /// A backup forwards requests to the primary, which invalidates the other caches without waiting.
@@ -28,6 +34,7 @@ struct Node {
     /// The value at the primary, and the cache at a backup.
     value: Option<i64>,
     reads: u32,
+    hits: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -70,7 +77,15 @@ impl Process for Node {
                 cx.emit((id, reply));
             }
             Input::Request((id, written)) => match (written, self.value) {
-                (None, Some(cached)) => cx.emit((id, RegisterReply::Value(cached))),
+                (None, Some(cached)) => {
+                    cx.emit((id, RegisterReply::Value(cached)));
+                    self.hits += 1;
+                    match self.fill {
+                        Fill::ReadForSomeHits if self.hits.is_multiple_of(16) => self.value = None,
+                        Fill::ReadWithEcho => cx.emit((id, RegisterReply::Value(cached))),
+                        _ => {}
+                    }
+                }
                 _ => cx.send(PRIMARY, Message::Forward(id, written)),
             },
             Input::Message { from, message: Message::Forward(id, written) } => {
@@ -83,6 +98,8 @@ impl Process for Node {
                 self.value = match self.fill {
                     Fill::Reads(reads) if is_read && self.reads >= reads => stored.or(Some(0)),
                     Fill::ReadOfExisting if is_read => stored,
+                    Fill::ReadOfUnwritten if stored.is_none() => Some(0),
+                    Fill::ReadForSomeHits | Fill::ReadWithEcho if is_read => stored.or(Some(0)),
                     Fill::OwnWrite if !is_read => stored,
                     _ => None,
                 };
@@ -102,7 +119,7 @@ impl Process for Node {
 fn subject(fill: Fill, is_write_once: bool) -> RegisterSubject<Node> {
     let node = move |id| {
         let fill = if id == NodeId(1) { fill } else { Fill::Never };
-        Node { id, fill, is_write_once, value: None, reads: 0 }
+        Node { id, fill, is_write_once, value: None, reads: 0, hits: 0 }
     };
     RegisterSubject::new(3, node, |id, value| (id, Some(value)), |id| (id, None), |it| Some(*it))
         .serving(|side| side.contains(PRIMARY))
@@ -148,6 +165,20 @@ fn cache_of_existing_keys_is_found() {
 #[test]
 fn cache_that_a_write_fills_is_found() {
     assert_stale(&subject(Fill::OwnWrite, false), true);
+}
+
+#[test]
+fn cache_that_a_longer_warm_up_empties_is_found() {
+    assert_stale(&subject(Fill::ReadOfUnwritten, false), true);
+    assert_stale(&subject(Fill::ReadForSomeHits, false), true);
+}
+
+#[test]
+fn failed_warm_run_is_not_measured_as_linearizable() {
+    let subject = subject(Fill::ReadWithEcho, false);
+    let adversary = Adversary::new(&subject, &Settings::default()).unwrap();
+    let error = adversary.measure(&Shape::whole(3).unwrap()).unwrap_err();
+    assert!(matches!(error, CapError::AnsweredTwice { .. }), "{error}");
 }
 
 #[test]

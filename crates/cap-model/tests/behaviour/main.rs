@@ -16,3 +16,4 @@ mod register;
 mod retries;
 mod shape;
 mod theorem;
+mod ticks;
