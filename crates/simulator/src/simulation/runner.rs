@@ -41,7 +41,7 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
 
 /// A passing run, which the determinism check may repeat.
 struct Sample {
-    seed: u64,
+    scenario: Scenario,
     fault_kinds: usize,
     /// The length of its outage, or zero.
     outage_ns: u64,
@@ -50,11 +50,11 @@ struct Sample {
 }
 
 impl Sample {
-    fn of(seed: u64, run: &CheckedRun) -> Self {
+    fn of(scenario: Scenario, run: &CheckedRun) -> Self {
         let Outcome { faults, events, hash, .. } = run.outcome;
         let has_outage = faults.get(Fault::Outage) > 0;
         let outage_ns = if has_outage { run.notes.longest.fault_ns } else { 0 };
-        Self { seed, fault_kinds: faults.iter().count(), outage_ns, events, hash }
+        Self { scenario, fault_kinds: faults.iter().count(), outage_ns, events, hash }
     }
 
     /// Selects the short run with the most kinds of faults, and the longest outage that adds little
@@ -81,10 +81,7 @@ where
         let mut choice_bytes = 0;
 
         for seed in seeds.clone() {
-            let scenario = Scenario::new(seed, &campaign.trial);
-            let mut tape = Tape::seeded(seed);
-            tape.reserve(choice_bytes);
-            let run = self.run(&scenario, tape, None)?;
+            let (scenario, run) = self.run_seed(seed, choice_bytes)?;
             choice_bytes = choice_bytes.max(run.outcome.choices.byte_len());
             if run.outcome.violation.is_some() {
                 report.add(seed, self.with_requests(&scenario, run)?);
@@ -92,7 +89,7 @@ where
             }
 
             if samples.len() < SAMPLES_MAX {
-                samples.push(Sample::of(seed, &run));
+                samples.push(Sample::of(scenario, &run));
             }
             has_compared |= run.has_compared;
             report.add(seed, run);
@@ -111,13 +108,38 @@ where
         if report.seeds == 1 && campaign.has_callbacks() {
             return Ok(report);
         }
-        for &Sample { seed, hash, .. } in Sample::select(&samples) {
-            let scenario = Scenario::new(seed, &campaign.trial);
+        for &Sample { scenario, hash, .. } in Sample::select(&samples) {
+            let seed = scenario.seed;
             if self.run(&scenario, Tape::seeded(seed), None)?.outcome.hash != hash {
                 report.notes.nondeterministic_seed.get_or_insert(seed);
             }
         }
         Ok(report)
+    }
+
+    /// Runs a seed, with room for `choice_bytes` of choices.
+    ///
+    /// The unknown outcomes in an outage can make a history too hard for the checker. The seed then
+    /// runs without its outage, unless the user has named that fault.
+    pub(super) fn run_seed(
+        &self,
+        seed: u64,
+        choice_bytes: usize,
+    ) -> Result<(Scenario, CheckedRun), SimulatorError> {
+        let attempt = |scenario| {
+            let mut tape = Tape::seeded(seed);
+            tape.reserve(choice_bytes);
+            self.run(&scenario, tape, None).map(|run| (scenario, run))
+        };
+        let trial = &self.campaign.trial;
+        let (scenario, run) = attempt(Scenario::new(seed, trial))?;
+
+        let is_optional = !trial.faults.named().any(|fault| fault == Fault::Outage);
+        if run.outcome.unknown.is_some() && run.outcome.faults.get(Fault::Outage) > 0 && is_optional
+        {
+            return attempt(scenario.without_outage());
+        }
+        Ok((scenario, run))
     }
 
     /// Repeats a failing run, to add the requests and responses to its timeline.

@@ -21,6 +21,8 @@ const OPTIONS: [Option<Fault>; 7] = [
     Some(Fault::Outage),
 ];
 
+const OUTAGE_BIT: usize = OPTIONS.len() - 1;
+
 /// The plan that a seed draws, without the parts that minimization has removed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Scenario {
@@ -67,18 +69,21 @@ impl Scenario {
         plan
     }
 
+    pub(super) const fn without_outage(self) -> Self {
+        Self { options: self.options & !(1 << OUTAGE_BIT), ..self }
+    }
+
     /// Adds the reductions. The outage comes first, because it makes each run long. Faults follow,
     /// because they say the most about the cause.
     pub(super) fn reductions<'a, E>(
         mut minimizer: Minimizer<'a, Self, E>,
     ) -> Minimizer<'a, Self, E> {
         let without_option = |bit: usize| edited(move |it| it.options &= !(1 << bit));
-        let outage_bit = OPTIONS.len() - 1;
-        minimizer = minimizer.reduction(without_option(outage_bit));
+        minimizer = minimizer.reduction(without_option(OUTAGE_BIT));
         for fault in Fault::EVERY.into_iter().filter(|fault| !fault.is_variant()) {
             minimizer = minimizer.reduction(edited(move |it| it.faults.remove(fault)));
         }
-        (0..outage_bit)
+        (0..OUTAGE_BIT)
             .map(without_option)
             .fold(minimizer, Minimizer::reduction)
             .reduction(edited(|it| it.turns /= 2))

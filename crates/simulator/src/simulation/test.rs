@@ -87,8 +87,8 @@ where
     pub fn minimize(&self, failure: &Failure) -> Replay {
         let original = Scenario::new(failure.seed, &self.campaign.trial);
         let minimized = match failure.violation.rule.as_str() {
-            "panic" => panics::silenced(|| self.search(original, failure)),
-            _ => self.search(original, failure),
+            "panic" => panics::silenced(|| self.search(failure)),
+            _ => self.search(failure),
         };
         // `replay` reports an error that persists.
         minimized.unwrap_or_else(|_| Replay::new(original, &failure.outcome.choices))
@@ -149,9 +149,9 @@ where
         Ok((report, diagram))
     }
 
-    fn search(&self, original: Scenario, failure: &Failure) -> Result<Replay, SimulatorError> {
+    fn search(&self, failure: &Failure) -> Result<Replay, SimulatorError> {
         let run = |scenario: &_, tape| self.runner().run(scenario, tape, None);
-        let first = run(&original, Tape::seeded(original.seed))?;
+        let (original, first) = self.runner().run_seed(failure.seed, 0)?;
         let scenario = Scenario { turns: first.operations, ..original };
 
         // Minutes of waiting in each run would use up the budget. A shorter wait may mistake a slow
