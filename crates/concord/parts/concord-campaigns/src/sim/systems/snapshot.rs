@@ -120,7 +120,8 @@ impl System for Snapshot {
             },
             limits_bytes: choices.choose(2) == 1,
             acknowledges_early: choices.choose(4) == 3,
-            has_small_frames: choices.choose(8) == 7,
+            // Only one in about forty of these runs has a message that exceeds the limit.
+            has_small_frames: choices.choose(8) >= 4,
             pays_any_member: choices.choose(2) == 1,
             restore: None,
         }
