@@ -71,7 +71,7 @@ impl Process for Host {
             }
             Input::Wake => {
                 if self.tick_at.take_if(|at| *at <= cx.now()).is_some() {
-                    env.network.tick(host, listener, &mut arrivals);
+                    env.network.tick(host, &mut arrivals);
                 }
                 stimulus = Stimulus::Wake;
             }

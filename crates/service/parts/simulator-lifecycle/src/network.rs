@@ -8,7 +8,7 @@
 //! |---|---|
 //! | undelivered items | retransmit, even after a close |
 //! | undelivered items, or a closed peer, for five seconds | break the connection |
-//! | held by a proxy whose delay has expired | accept, and deliver the queued frames |
+//! | held by a proxy whose delay has expired | deliver the queued frames |
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,6 +21,9 @@ pub(crate) const TICK: Duration = Duration::from_millis(200);
 
 /// The user timeout and the keepalive timeout of the runtime's sockets.
 const SILENT_TICKS_MAX: u32 = 25;
+
+/// The items that precede a greeting: the open, and the frame with the dialler's nonce.
+const ITEMS_BEFORE_GREETING: u64 = 2;
 
 /// One end of a connection. The dialling end has an even number, and its peer has the next number.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, Ord, PartialEq, PartialOrd, Serialize)]
@@ -54,15 +57,23 @@ enum Item<F> {
 enum State {
     /// The first packet has not arrived.
     Unknown,
-    /// A proxy has accepted the connection, and forwards it after this many ticks.
-    Held(u32),
     Open,
     Closed,
+}
+
+/// A proxy in front of an accepted socket, with its delay in ticks.
+#[derive(Clone, Copy)]
+enum Proxy {
+    /// It forwards the items that precede the greeting.
+    Forwarding(u32),
+    /// It has the greeting, and has reset the dialler's end.
+    Holding(u32),
 }
 
 struct End<F> {
     host: NodeId,
     state: State,
+    proxy: Option<Proxy>,
     outgoing: VecDeque<Item<F>>,
     delivered: u64,
     silent_ticks: u32,
@@ -84,7 +95,7 @@ struct Stack {
     active: Vec<Socket>,
     /// The sockets that must send a packet at the end of the step.
     unsent: Vec<Socket>,
-    /// The delay of the next connection to this host, in ticks.
+    /// The delay of the next greeting to this host, in ticks.
     proxy_ticks: Option<u32>,
 }
 
@@ -120,6 +131,7 @@ impl<F> Network<F> {
             self.ends.push(End {
                 host,
                 state,
+                proxy: None,
                 outgoing: VecDeque::new(),
                 delivered: 0,
                 silent_ticks: 0,
@@ -170,7 +182,7 @@ impl<F> Network<F> {
         }
     }
 
-    /// Routes the next connection to `host` through a delaying proxy.
+    /// Routes the next connection to `host` through a proxy that delays its greeting.
     pub(crate) fn delay_next(&mut self, host: NodeId, delay: Duration) {
         self.stack(host).proxy_ticks = Some(delay.div_duration_f32(TICK) as u32);
     }
@@ -186,36 +198,37 @@ impl<F> Network<F> {
         if self.end(socket).state == State::Unknown {
             let host = self.host(socket);
             self.stack(host).active.push(socket);
-            match self.stack(host).proxy_ticks.take() {
-                Some(ticks) => {
-                    self.end_mut(socket).state = State::Held(ticks);
-                    self.queue(socket, Item::Open);
-                }
-                None if self.accept(socket, listener, arrivals) => self.queue(socket, Item::Open),
-                None => {}
+            if self.accept(socket, listener, arrivals) {
+                let ticks = self.stack(host).proxy_ticks.take();
+                self.end_mut(socket).proxy = ticks.map(Proxy::Forwarding);
+                self.queue(socket, Item::Open);
             }
         }
 
         match self.end(socket).state {
-            State::Open => self.deliver(socket, packet.position, arrivals),
+            State::Open => match self.end(socket).proxy {
+                Some(Proxy::Holding(_)) => {}
+                Some(Proxy::Forwarding(ticks)) if packet.position > ITEMS_BEFORE_GREETING => {
+                    self.end_mut(socket).proxy = Some(Proxy::Holding(ticks));
+                    self.end_mut(packet.source).is_reset = true;
+                }
+                _ => self.deliver(socket, packet.position, arrivals),
+            },
             // Notify the sender of the close, like a TCP reset.
             State::Closed if self.is_open(packet.source) => self.mark_unsent(socket),
-            State::Closed | State::Unknown | State::Held(_) => {}
+            State::Closed | State::Unknown => {}
         }
     }
 
     /// Runs the timers of a host's sockets.
-    pub(crate) fn tick(
-        &mut self,
-        host: NodeId,
-        listener: Option<&str>,
-        arrivals: &mut VecDeque<(Socket, Arrival<F>)>,
-    ) {
+    pub(crate) fn tick(&mut self, host: NodeId, arrivals: &mut VecDeque<(Socket, Arrival<F>)>) {
         let mut active = std::mem::take(&mut self.stack(host).active);
         active.retain(|&socket| {
-            match self.end(socket).state {
-                State::Held(0) => self.release(socket, listener, arrivals),
-                State::Held(ticks) => self.end_mut(socket).state = State::Held(ticks - 1),
+            match self.end(socket).proxy.filter(|_| self.is_open(socket)) {
+                Some(Proxy::Holding(0)) => self.release(socket, arrivals),
+                Some(Proxy::Holding(ticks)) => {
+                    self.end_mut(socket).proxy = Some(Proxy::Holding(ticks - 1));
+                }
                 _ => return self.retransmit(socket, arrivals),
             }
             true
@@ -268,17 +281,11 @@ impl<F> Network<F> {
 
     /// Ends the delay of a proxy. If the dialler has closed meanwhile, the close is delivered
     /// later.
-    fn release(
-        &mut self,
-        socket: Socket,
-        listener: Option<&str>,
-        arrivals: &mut VecDeque<(Socket, Arrival<F>)>,
-    ) {
-        if self.accept(socket, listener, arrivals) {
-            let source = self.end(socket.peer());
-            let waiting = source.outgoing.iter().filter(|item| !matches!(item, Item::Close));
-            self.deliver(socket, source.delivered + waiting.count() as u64, arrivals);
-        }
+    fn release(&mut self, socket: Socket, arrivals: &mut VecDeque<(Socket, Arrival<F>)>) {
+        self.end_mut(socket).proxy = None;
+        let source = self.end(socket.peer());
+        let waiting = source.outgoing.iter().filter(|item| !matches!(item, Item::Close));
+        self.deliver(socket, source.delivered + waiting.count() as u64, arrivals);
     }
 
     fn deliver(
@@ -383,7 +390,7 @@ mod tests {
 
     fn tick(network: &mut Network<&'static str>, host: NodeId, count: u32) -> Vec<&'static str> {
         let mut arrivals = VecDeque::new();
-        (0..count).for_each(|_| network.tick(host, Some(ADDRESS), &mut arrivals));
+        (0..count).for_each(|_| network.tick(host, &mut arrivals));
         names(arrivals)
     }
 
@@ -432,12 +439,17 @@ mod tests {
         let mut network = Network::new(2);
         network.delay_next(LISTENER, 3 * TICK);
         let socket = network.dial(DIALLER, LISTENER, ADDRESS);
-        assert!(flush(&mut network, DIALLER).is_empty());
+        network.send(socket, "nonce");
+        assert_eq!(flush(&mut network, DIALLER), ["accepted", "nonce"]);
         assert_eq!(flush(&mut network, LISTENER), ["connected"]);
 
         network.send(socket, "greeting");
+        assert!(flush(&mut network, DIALLER).is_empty());
+        assert_eq!(tick(&mut network, DIALLER, 1), ["closed"]);
+
         network.close(socket);
         assert!(flush(&mut network, DIALLER).is_empty());
-        assert_eq!(tick(&mut network, LISTENER, 4), ["accepted", "greeting"]);
+        assert!(tick(&mut network, LISTENER, 3).is_empty());
+        assert_eq!(tick(&mut network, LISTENER, 1), ["greeting"]);
     }
 }

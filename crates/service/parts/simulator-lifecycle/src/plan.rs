@@ -15,7 +15,7 @@
 //! - `move`: one or two nodes restart at new addresses. The member lists are corrected later.
 //! - `reuse-address`: a current or former address goes to a node of an unrelated cluster.
 //! - `restore`: in `service`, nodes start and restart with one of two backups, or none.
-//! - `delay-handshake`: a proxy holds a connection back for up to 7.5 s.
+//! - `delay-handshake`: a proxy disconnects a dialler, and forwards its greeting up to 2.8 s later.
 //! - `edit-list`: in a cluster configured by name, a member's address is appended to the list or
 //!   replaces another.
 //! - `fork`: a copy of all or most directories starts as a second cluster.

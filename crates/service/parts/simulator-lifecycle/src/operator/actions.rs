@@ -85,16 +85,17 @@ impl OperatorContext<'_, '_> {
         self.state.full_disks.push((host, self.cx.now() + length));
     }
 
-    /// Resets a connection to a host, and delays the next connection beyond the dialler's timeout.
+    /// Resets a connection to a host, and delays the greeting of the next one, so that a later
+    /// connection overtakes it. The host waits 3 s for a greeting.
     fn delay_handshake(&mut self, host: NodeId) {
         let inbound = self.env.network.inbound(host);
         if inbound.is_empty() {
             return;
         }
         let socket = pick(self.cx, &inbound);
-        let delay = Duration::from_millis(2_500 + self.cx.choose(5_000));
+        let delay = Duration::from_millis(1_000 + self.cx.choose(1_800));
         self.env.coverage.count(coverage::DELAYED_HANDSHAKE);
-        self.env.note(format!("a proxy delays the next connection to {host} by {delay:?}"));
+        self.env.note(format!("a proxy delays the next greeting to {host} by {delay:?}"));
         self.env.network.reset(socket);
         self.env.network.delay_next(host, delay);
     }
