@@ -20,6 +20,7 @@ use super::operator::Cx;
 use super::progress::snapshot_interval;
 use super::scenario::{SNAPSHOT_ENTRIES, Scenario};
 use super::volume::Volume;
+use crate::server::Server;
 
 /// The time in which the leader applies one entry per client.
 const ROUND: Duration = Duration::from_millis(200);
@@ -28,15 +29,20 @@ const CLIENTS_MIN: u32 = 16;
 const SLOWDOWN: u32 = 4;
 
 /// How long the late node stays down: long enough for the leader to compact the entries it lacks.
-const DOWNTIME: Duration = Duration::from_millis(900);
+/// A new cluster first holds writes for up to 2 s, while it waits for the version of that node.
+const DOWNTIME: Duration = Duration::from_millis(2_500);
 
 const STALL_MAX: Duration = Duration::from_millis(1_200);
+
+/// How long the load lasts by default: long enough to see the late node stall.
+pub(super) const LOAD_SECONDS: u64 = DOWNTIME.saturating_add(STALL_MAX).as_secs() + 1;
 
 pub(super) struct Load<'a> {
     volumes: &'a [Arc<Volume>],
     clients: u32,
     nodes: Vec<Progress>,
     slow: Option<NodeId>,
+    late: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -51,7 +57,7 @@ impl<'a> Load<'a> {
     pub(super) fn new(scenario: &Scenario<'a>) -> Self {
         let Scenario { volumes, clients, .. } = *scenario;
         let nodes = vec![Progress::default(); scenario.nodes() as usize];
-        Self { volumes, clients, nodes, slow: None }
+        Self { volumes, clients, nodes, slow: None, late: None }
     }
 
     pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
@@ -63,6 +69,7 @@ impl<'a> Load<'a> {
             // Crash the node at the start. A later crash would leave many writes with unknown
             // outcomes, which makes the history too expensive to check.
             cx.restart(node, DOWNTIME);
+            self.late = Some(node);
         }
     }
 
@@ -83,6 +90,20 @@ impl<'a> Load<'a> {
         if let Err(violation) = self.check_log(node, cx).and(progress) {
             cx.violate(violation);
         }
+    }
+
+    /// Whether `node` leads, and needs a write from the operator to keep its backlog. Until the late
+    /// node has its snapshot, the clients provide no load, because they soon all wait at that node.
+    pub(super) fn needs_write(&self, node: NodeId, cx: &Cx<'_>) -> bool {
+        let is_behind = |late: NodeId| cx.is_up(late) && self.nodes[late.0 as usize].applied == 0;
+        let Some(raft) = cx.process(node).map(Server::raft) else {
+            return false;
+        };
+
+        let backlog = raft.log().last().index.0.saturating_sub(self.nodes[node.0 as usize].applied);
+        self.late.is_some_and(is_behind)
+            && raft.leader() == Some(node)
+            && backlog <= SNAPSHOT_ENTRIES
     }
 
     fn check_log(&self, node: NodeId, cx: &Cx<'_>) -> Result<(), Violation> {

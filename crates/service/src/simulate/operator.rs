@@ -366,6 +366,10 @@ impl Workload<Server> for Operator<'_> {
                 }
                 if let Some(load) = self.load.as_mut().filter(|_| !cx.is_healed()) {
                     load.on_applied(node, applied, cx);
+                    if load.needs_write(node, cx) {
+                        let id = next_id(&mut self.request_count);
+                        cx.request(node, Request { id, operation: probes::rejected_write() });
+                    }
                 }
             }
         }

@@ -20,7 +20,7 @@
 //! random subset of crashes, partitions, lost, repeated and delayed messages, slow steps, slow and
 //! failing disks, and clock faults. Some runs with faults use the write-ahead log of `runtime`, on
 //! a simulated disk. Some seeds also have a `simulator::Outage`, which lasts 70 s in one of 17.
-//! A run with load has 16 or 24 clients, for 3 s, and no random faults.
+//! A run with load has 16 or 24 clients, for 4 s, and no random faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,6 +28,7 @@ use std::time::Duration;
 use simulator::{Delay, FaultSet, Tape, Trial};
 use transport::NodeId;
 
+use super::load::LOAD_SECONDS;
 use super::volume::Volume;
 use super::{Random, overload};
 use crate::application::Build;
@@ -127,7 +128,7 @@ impl<'a> Scenario<'a> {
         let mut tape = Tape::seeded_stream(seed, STREAM);
         let mut random = Random(&mut tape);
         let (clients, duration_s) = match profile {
-            Profile::Load => (random.pick(&[16, 24]), 3),
+            Profile::Load => (random.pick(&[16, 24]), LOAD_SECONDS),
             _ => (random.pick(&[2, 3, 5]), random.pick(&[2, 4, 4, 6])),
         };
         let timeout = match profile {
