@@ -1,5 +1,5 @@
-//! Declares the cfg flags that enable madsim and minerva, so that the compiler accepts them.
+//! Declares the cfg flag that enables madsim, so that the compiler accepts it.
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
-    println!("cargo::rustc-check-cfg=cfg(madsim, minerva)");
+    println!("cargo::rustc-check-cfg=cfg(madsim)");
 }

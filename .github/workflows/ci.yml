@@ -1,4 +1,4 @@
-# Every CI step, in parallel jobs, and the tests on other platforms, on the newest stable Rust and on Rust 1.89.
+# Every CI step, in parallel jobs, and the tests on other platforms and on the newest stable Rust.
 name: CI
 
 on:
@@ -20,7 +20,7 @@ jobs:
     # The scripts install Debian packages as root, and compare replies with redis-server 7.0, which this image provides.
     container:
       # The version is that of xtask/src/lints.rs.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Tests create namespaces and mounts, and need fast fsyncs in /dev/shm. Use only disposable runners.
       options: --privileged --shm-size=1g
     timeout-minutes: 60
@@ -84,21 +84,6 @@ jobs:
       - run: rustup toolchain install stable --no-self-update --component clippy,rustfmt && rustup default stable
       - uses: Swatinem/rust-cache@v2
       - run: cargo xtask ci
-
-  minimum-rust:
-    name: Rust 1.89
-    runs-on: ubuntu-latest
-    container: rust:1.89-bookworm
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v4
-      - uses: ./.github/actions/setup
-        with:
-          cache: minimum-rust
-      # `--tests` omits the examples, two of which need Rust 1.90 for redb.
-      - run: cargo test --locked --workspace --all-features --tests
-      - run: cargo test --locked --workspace --all-features --doc
-      - run: cargo clippy --locked --workspace --all-features
 
   # Advisories, licences and sources. The policy is in .cargo/deny.toml.
   dependencies:

@@ -86,7 +86,6 @@ pub enum Error {
 /// assert_eq!(benches::ended(Err(benches::Error::Closed)), ExitCode::SUCCESS);
 /// assert_eq!(benches::ended(Err(benches::Error::NoSamples)), ExitCode::FAILURE);
 /// ```
-#[must_use]
 pub fn ended(result: Result<(), Error>) -> ExitCode {
     match result {
         Ok(()) | Err(Error::Closed) => ExitCode::SUCCESS,

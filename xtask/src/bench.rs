@@ -175,11 +175,6 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args, allocator: Allocato
         // Its competing libraries are always built, so it needs no feature.
         "merge" => &mut command,
         "crdt" => command.args(["--features", "crdt"]),
-        // minerva declares a newer minimum Rust version than it needs.
-        "clocks" => {
-            enable_cfg(workspace, &mut command, "minerva");
-            command.args(["--features", "peers", "--ignore-rust-version"])
-        }
         "raft" => command.args(["--features", "consensus"]),
         // Build only quoracle, not all competing libraries.
         "cap-model" => command.args(["--features", "quoracle"]),

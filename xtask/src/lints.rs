@@ -14,7 +14,7 @@ use crate::shell;
 use crate::workspace::Workspace;
 
 /// The Rust version whose lints are enforced. A test compares the workflows' images with it.
-pub(crate) const ENFORCED_RUST: &str = "1.95";
+pub(crate) const ENFORCED_RUST: &str = "1.100";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Lints {

@@ -13,8 +13,11 @@ runs:
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get update -qq
-        apt-get install -qq -y --no-install-recommends python3-venv nodejs npm procps
+        apt-get install -qq -y --no-install-recommends python3-venv procps
         rustup component add clippy rustfmt
+    - uses: actions/setup-node@v4
+      with:
+        node-version-file: .node-version
     - uses: taiki-e/install-action@v2
       with:
         tool: cargo-nextest

@@ -69,7 +69,7 @@ fn run(options: Options, svg: Option<&Path>) -> Result<(), Error> {
 
     report.prose(&name_clock(METHOD))?;
     report.prose(&conditions(kernel, speed))?;
-    if cfg!(not(all(feature = "peers", minerva))) {
+    if cfg!(not(feature = "peers")) {
         report.prose(
             "\nPEERS ARE MISSING IN THIS BUILD (minerva, treeclocks, uhlc): `cargo xtask bench clocks` \
              builds them all.",

@@ -103,7 +103,7 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
             order,
         ),
         memcpy(&pairs),
-        #[cfg(minerva)]
+        #[cfg(feature = "peers")]
         contender(
             merge::MINERVA,
             &pairs,

@@ -17,7 +17,7 @@ use crate::Contender;
 /// The name of our contender.
 pub const OURS: &str = "clocks itc";
 /// The competitor, whose trees are boxed and passed by value.
-pub const TREECLOCKS: &str = "treeclocks 0.5.1";
+pub const TREECLOCKS: &str = "treeclocks 0.10.6";
 
 /// The measured operations.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -106,7 +106,7 @@ pub(super) fn maps(chain: &Chain, ids: &[usize]) -> Vec<Contender> {
         crdts_by_value(chain, ids),
         crdts_by_reference(chain, ids),
         vclock(chain, ids),
-        #[cfg(minerva)]
+        #[cfg(feature = "peers")]
         minerva(chain, ids),
     ]
 }
@@ -277,7 +277,7 @@ fn vclock(chain: &Chain, ids: &[usize]) -> Contender {
 }
 
 /// Builds a `minerva` clock.
-#[cfg(minerva)]
+#[cfg(feature = "peers")]
 pub(super) fn minerva_clock(
     counters: impl Iterator<Item = (usize, u64)>,
 ) -> minerva::metis::VersionVector {
@@ -288,7 +288,7 @@ pub(super) fn minerva_clock(
     clock
 }
 
-#[cfg(minerva)]
+#[cfg(feature = "peers")]
 fn minerva(chain: &Chain, ids: &[usize]) -> Contender {
     State::of(chain, |counters| minerva_clock(entries(ids, counters))).contender(
         MINERVA,

@@ -102,7 +102,7 @@ pub fn fresh(inputs: &[Meeting]) -> Vec<Contender> {
                 map.into_iter().collect()
             },
         ),
-        #[cfg(minerva)]
+        #[cfg(feature = "peers")]
         fresh_of(
             merge::MINERVA,
             inputs,

@@ -203,13 +203,7 @@ pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
     let packages = with_ignored_tests(workspace)?;
     let mut have_passed = true;
     // Cargo ignores `--test NAME` when it is combined with `--tests`, which omits examples too.
-    let mut targets = vec!["--tests", "--test=long"];
-    if compiles_redb() {
-        targets.push("--example=raft_tokio");
-    } else {
-        println!("raft_tokio: NOT RUN, because redb needs Rust 1.90");
-    }
-    for programs in targets {
+    for programs in ["--tests", "--test=long", "--example=raft_tokio"] {
         let mut selection = vec!["--all-features".to_owned(), programs.to_owned()];
         selection.extend(packages.iter().map(|name| format!("--package={name}")));
         let mut command = runner.command(workspace, Some("long"), &selection);
@@ -217,12 +211,6 @@ pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
         have_passed &= shell::show(command)?;
     }
     Ok(have_passed)
-}
-
-fn compiles_redb() -> bool {
-    let mut command = Command::new("rustc");
-    command.arg("--version");
-    !shell::run_quietly(command, None).is_ok_and(|run| run.output.starts_with("rustc 1.89."))
 }
 
 /// Runs every protocol on slow links, for `cargo xtask integration`.

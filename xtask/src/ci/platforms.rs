@@ -1,6 +1,6 @@
-//! The CI steps of `--platforms`: the minimum Rust version, and targets other than the host.
+//! The CI steps of `--platforms`: targets other than the host.
 //!
-//! They use the toolchains that `.ci/toolchains` installs, and fail without them. Code for another
+//! They use the toolchain that `.ci/toolchains` installs, and fail without it. Code for another
 //! target is only type-checked, which needs neither a linker nor a C compiler for it. Any warning
 //! is a failure. Only the step `32-bit` runs tests on another target.
 
@@ -9,12 +9,12 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, fs};
 
-use super::cargo::{all_targets, run_tests, skipped_tests, with, with_huge_pages};
+use super::cargo::{run_tests, skipped_tests, with, with_huge_pages};
 use super::{defaults, standalone};
 use crate::findings::Findings;
 use crate::lints::Lints;
 use crate::scope::Scope;
-use crate::workspace::{BENCHES, EXAMPLES, Workspace, read, write};
+use crate::workspace::{BENCHES, Workspace, read, write};
 use crate::{markdown, shell};
 
 const WINDOWS: &str = "x86_64-pc-windows-msvc";
@@ -53,46 +53,11 @@ const NEEDS_STD: &[&str] = &["default", "std", "weaken"];
 /// The example of `service` takes about a second.
 const EXAMPLE_LIMIT: Duration = Duration::from_secs(120);
 
-/// The CI step `minimum-rust`.
-pub(super) fn minimum_rust(workspace: &Workspace) -> Findings {
-    let run = || {
-        let toolchain = Toolchain::find(workspace, "minimum")?;
-        let declared = concat!("rustc ", env!("CARGO_PKG_RUST_VERSION"), ".");
-        if !toolchain.version.starts_with(declared) {
-            let version = &toolchain.version;
-            return Err(format!("{version} is not the `rust-version`: run .ci/toolchains"));
-        }
-
-        for selection in targets_without_redb(workspace) {
-            deny_warnings(toolchain.check(&selection))?;
-        }
-        Ok(passed(toolchain.version))
-    };
-    run().into()
-}
-
-/// All targets but the two examples on redb, which needs a newer compiler.
-fn targets_without_redb(workspace: &Workspace) -> Vec<Vec<String>> {
-    let (examples, others): (Vec<_>, Vec<_>) =
-        workspace.selected().partition(|it| it.name == EXAMPLES);
-    let own_tests = skipped_tests(examples.iter().copied());
-    let mut selections = if others.is_empty() { Vec::new() } else { all_targets(workspace) };
-    if !examples.is_empty() {
-        for selection in &mut selections {
-            selection.retain(|argument| !own_tests.contains(argument));
-            selection.push(format!("--exclude={EXAMPLES}"));
-        }
-        selections
-            .push(with(own_tests, &["--package", EXAMPLES, "--no-default-features", "--examples"]));
-    }
-    selections
-}
-
-/// The CI step `portable`: one check of the libraries and programs, with the oldest compiler and for
-/// Windows. The steps `minimum-rust`, `windows` and `macos` also check the tests.
+/// The CI step `portable`: one check of the libraries and programs for Windows. The steps `windows`
+/// and `macos` also check the tests.
 pub(super) fn portable(workspace: &Workspace) -> Findings {
     let run = || {
-        let mut command = Toolchain::find(workspace, "minimum")?.check(&workspace.selection());
+        let mut command = Toolchain::find(workspace)?.check(&workspace.selection());
         let without_c = ring_override(&read(&workspace.root.join("Cargo.lock"))?, WINDOWS)?;
         command.args(["--target", WINDOWS, "--config", &without_c]);
         deny_warnings(command).map(|()| passed(WINDOWS))
@@ -111,7 +76,7 @@ pub(super) fn macos(workspace: &Workspace) -> Findings {
 }
 
 fn operating_system(workspace: &Workspace, target: &str) -> Result<Findings, String> {
-    let toolchain = Toolchain::find(workspace, "cross")?;
+    let toolchain = Toolchain::find(workspace)?;
     // Dependencies differ by target, so repeat the check of the step `defaults` for this target.
     defaults::builds_are_shared(workspace, Some(target))?;
 
@@ -139,7 +104,7 @@ fn ring_override(lock: &str, target: &str) -> Result<String, String> {
 /// The CI step `wasm`: the `no_std` crates, with their default features.
 pub(super) fn wasm(workspace: &Workspace) -> Findings {
     let run = || {
-        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std_selection(workspace)?);
+        let mut command = Toolchain::find(workspace)?.check(&no_std_selection(workspace)?);
         command.args(["--target", WASM]);
         deny_warnings(command).map(|()| passed(WASM))
     };
@@ -149,7 +114,7 @@ pub(super) fn wasm(workspace: &Workspace) -> Findings {
 /// The CI step `bare-metal`: the `no_std` crates, without their default features.
 pub(super) fn bare_metal(workspace: &Workspace) -> Findings {
     let run = || {
-        let mut command = Toolchain::find(workspace, "cross")?.check(&no_std_selection(workspace)?);
+        let mut command = Toolchain::find(workspace)?.check(&no_std_selection(workspace)?);
         command.args(["--no-default-features", "--target", BARE_METAL]);
         // Not every distribution of Rust has a prebuilt `core` for this target.
         command.arg("-Zbuild-std=core,alloc").env("RUSTC_BOOTSTRAP", "1");
@@ -179,7 +144,7 @@ pub(super) fn linux_32_bit(workspace: &Workspace) -> Findings {
     }
 
     let run = || {
-        let mut command = Toolchain::find(workspace, "cross")?.cargo("test");
+        let mut command = Toolchain::find(workspace)?.cargo("test");
         check_32_bit_linker(workspace)?;
 
         let scope = Scope::libraries(workspace);
@@ -249,26 +214,23 @@ fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
     Ok(directory.join("target/debug/example").with_extension(env::consts::EXE_EXTENSION))
 }
 
-/// A compiler that `.ci/toolchains` has installed.
+/// The compiler that `.ci/toolchains` has installed.
 #[derive(Debug)]
 struct Toolchain<'a> {
     workspace: &'a Workspace,
-    name: &'a str,
     /// The directory of its `cargo` and `rustc`.
     bin: PathBuf,
-    /// The output of `rustc --version`.
-    version: String,
 }
 
 impl<'a> Toolchain<'a> {
-    fn find(workspace: &'a Workspace, name: &'a str) -> Result<Self, String> {
-        let bin = workspace.root.join("target/toolchains").join(name).join("bin");
+    fn find(workspace: &'a Workspace) -> Result<Self, String> {
+        let bin = workspace.root.join("target/toolchains/cross/bin");
         let mut rustc = Command::new(bin.join("rustc"));
         rustc.arg("--version");
-        let version = shell::check(rustc).map_err(|error| {
-            format!("the toolchain `{name}` is missing: run .ci/toolchains\n{error}")
+        shell::check(rustc).map_err(|error| {
+            format!("the toolchain for other targets is missing: run .ci/toolchains\n{error}")
         })?;
-        Ok(Self { workspace, name, bin, version: version.trim().to_owned() })
+        Ok(Self { workspace, bin })
     }
 
     fn check(&self, selection: &[String]) -> Command {
@@ -277,13 +239,15 @@ impl<'a> Toolchain<'a> {
         command
     }
 
-    /// All targets of a toolchain share their build scripts and procedural macros.
+    /// All targets share their build scripts and procedural macros.
     fn cargo(&self, subcommand: &str) -> Command {
         let mut command = shell::cargo_at(self.bin.join("cargo"));
         command.args([subcommand, "--quiet", "--color=never", "--locked"]);
+        // `.ci/toolchains` says why this compiler is older than the `rust-version`.
+        command.arg("--ignore-rust-version");
         command.current_dir(&self.workspace.root);
         command.env("RUSTC", self.bin.join("rustc"));
-        command.env("CARGO_TARGET_DIR", self.workspace.scratch().join(self.name));
+        command.env("CARGO_TARGET_DIR", self.workspace.scratch().join("cross"));
         command
     }
 }
@@ -312,7 +276,7 @@ mod tests {
     fn missing_toolchain_fails_the_step() {
         let mut workspace = Workspace::load().unwrap();
         workspace.root.push("xtask");
-        for step in [minimum_rust, portable, windows, macos, wasm, bare_metal] {
+        for step in [portable, windows, macos, wasm, bare_metal] {
             let findings = step(&workspace);
             assert!(findings.failures[0].contains("run .ci/toolchains"), "{findings:?}");
         }

@@ -285,7 +285,7 @@ impl Graph {
 
         // Iterate chain by chain, so that each key's writes are sorted by chain and position.
         for number in &self.members {
-            let key = self.written(*number).map_or(NONE, |key| key);
+            let key = self.written(*number).unwrap_or(NONE);
             if let Some(at) = next.get_mut(key as usize) {
                 if let (Some(write), Some(version)) =
                     (self.writes.get_mut(*at as usize), self.versions.get_mut(*number as usize))

@@ -302,7 +302,7 @@ impl FenwickTree {
         let mut node = index.saturating_add(1);
         while let Some(count) = self.0.get_mut(node) {
             *count = count.saturating_add(1);
-            node = node.saturating_add(node & node.wrapping_neg());
+            node = node.saturating_add(1 << node.trailing_zeros());
         }
     }
 

@@ -131,7 +131,7 @@ fn empty_duplicate_or_oversized_input_is_rejected() {
     assert_eq!(System::crumbling_wall(rows), Err(QuorumError::NoMembers));
 
     assert!(matches!(System::tree(0..), Err(QuorumError::TooManyMembers { .. })));
-    assert!(matches!(System::grid([0..]), Err(QuorumError::TooManyMembers { .. })));
+    assert!(matches!(System::grid(std::iter::once(0..)), Err(QuorumError::TooManyMembers { .. })));
     let infinite = std::iter::repeat([1]);
     assert!(matches!(System::grid(infinite), Err(QuorumError::TooManyMembers { .. })));
 }

@@ -123,7 +123,7 @@ mod tests {
             assert!(!matches(pattern.as_bytes(), text.as_bytes()), "{pattern} {text}");
         }
         // Naive backtracking would take exponential time.
-        assert!(!matches(&b"a*".repeat(60), &[b'b'].repeat(60)));
+        assert!(!matches(&b"a*".repeat(60), &b"b".repeat(60)));
         assert!(!matches(&[&b"a*".repeat(60)[..], b"b"].concat(), &b"a".repeat(2_000)));
     }
 }

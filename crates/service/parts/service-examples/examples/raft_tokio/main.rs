@@ -29,7 +29,7 @@
 //!
 //! # Copying it
 //!
-//! A copy needs Rust 1.90, `raft-core` with the feature `codec`, and these dependencies. redb 3 can
+//! A copy needs `raft-core` with the feature `codec`, and these dependencies. redb 3 can
 //! be unreadable after a power loss.
 //!
 //! ```toml

@@ -11,7 +11,7 @@
 //! `add 2 127.0.0.1:21502` at the first. With `--import`, a new cluster begins from the database
 //! in `DIRECTORY/state`. On other addresses than loopback, set `STORE_SECRET` for every node.
 //!
-//! A copy needs redb 5.0.1, and so Rust 1.90. redb 3 can be unreadable after a power loss.
+//! A copy needs redb 5.0.1. redb 3 can be unreadable after a power loss.
 
 mod store;
 

@@ -1,4 +1,4 @@
-//! A key-value store on redb 5.0.1, which needs Rust 1.90.
+//! A key-value store on redb 5.0.1.
 
 use std::path::Path;
 

@@ -268,7 +268,7 @@ impl Environment {
         let cluster = self.cluster_of(host);
         let member = |id| Some((id, self.machine(self.host_of(cluster, id)?).address.clone()));
         let members = self.clusters[cluster].member_ids().into_iter().filter_map(member).collect();
-        let members = Some(members).filter(|_| self.program.assigns_ids());
+        let members = self.program.assigns_ids().then_some(members);
 
         let history = &mut self.clusters[cluster];
         history.last_id = history.last_id.max(node.0);
