@@ -185,6 +185,12 @@ impl Network {
         links.filter(|&(from, to)| self.blocked_by(from, to).is_some()).collect()
     }
 
+    /// The links that an episode blocks.
+    pub(crate) fn links_of(&self, episode: u64) -> Vec<(usize, usize)> {
+        let block = self.blocks.iter().find(|block| block.episode == episode);
+        block.map(|block| block.pairs.clone()).unwrap_or_default()
+    }
+
     /// The start of the oldest current block.
     pub(crate) fn blocked_since_ns(&self) -> Option<u64> {
         self.blocks.iter().find_map(|block| block.began_ns)

@@ -31,9 +31,11 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use transport::Time;
 
+use crate::queue::Queue;
 use crate::run::Run;
 use crate::state::{Event, Mark};
 use crate::timeline::duration;
+use crate::trace::TraceEvent;
 use crate::{Delay, Fault, FaultSet, Settings, Simulated, SimulatorError, WorkloadContext};
 
 const LENGTH_NS: u64 = 70_000_000_000;
@@ -63,10 +65,11 @@ const KINDS: [Fault; 6] = [
 /// It begins at a random time in the chaos phase, and extends that phase by its length.
 ///
 /// ```
-/// use simulator::{Fault, FaultPlan, Outage};
+/// use simulator::{FaultPlan, Outage};
 /// let hour_ns = 3_600_000_000_000;
-/// let outage = Outage { fault: Fault::Partition, offset: 0, length_ns: hour_ns, wakes_max: None };
-/// assert!(FaultPlan { outage: Some(outage), ..FaultPlan::none() }.check().is_ok());
+/// let outage = Outage::nth(0, "partition".parse()?).map(|it| Outage { length_ns: hour_ns, ..it });
+/// assert!(FaultPlan { outage, ..FaultPlan::none() }.check().is_ok());
+/// # Ok::<(), simulator::SimulatorError>(())
 /// ```
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -82,6 +85,9 @@ pub struct Outage {
     /// Limits the cost of the outage. Its length is reduced to the time in which this many timers
     /// fire, at their rate so far. If that is shorter than the chaos phase, there is no outage.
     pub wakes_max: Option<u64>,
+    /// Whether a partition may deliver the messages in flight at its end, instead of dropping them.
+    /// Half of them then do, which is a [`Fault::Delay`].
+    pub may_delay: bool,
 }
 
 impl Outage {
@@ -117,7 +123,8 @@ impl Outage {
         // Every second round hits the busiest node with each kind of fault.
         let is_busiest = round.is_multiple_of(2) && !matches!(slot, 2 | 4);
         let offset = if is_busiest { 0 } else { (round + slot as u64 / 2) as u32 };
-        Some(Self { fault, offset, length_ns: LENGTH_NS, wakes_max: None })
+        let may_delay = faults.contains(Fault::Delay);
+        Some(Self { fault, offset, length_ns: LENGTH_NS, wakes_max: None, may_delay })
     }
 
     pub(crate) fn check(self) -> Result<(), SimulatorError> {
@@ -298,13 +305,15 @@ impl<P: Simulated> Run<'_, P> {
                 engine.queue.push(engine.now_ns + engine.phase.tail_ns() / 2, Event::Outage);
             }
             Stage::Armed { node, .. } => {
-                self.begin_outage(outage.fault, node, outage.length_ns.min(affordable_ns));
+                let length_ns = outage.length_ns.min(affordable_ns);
+                self.begin_outage(Outage { length_ns, ..outage }, node);
             }
             Stage::Decided => {}
         }
     }
 
-    fn begin_outage(&mut self, fault: Fault, node: u32, length_ns: u64) {
+    fn begin_outage(&mut self, outage: Outage, node: u32) {
+        let Outage { fault, length_ns, may_delay, .. } = outage;
         let engine = &mut self.sim.engine;
 
         // Wait for a victim that is down or paused.
@@ -334,6 +343,36 @@ impl<P: Simulated> Run<'_, P> {
             }
             _ => self.isolate(node as usize, fault, length_ns),
         }
+
+        let engine = &mut self.sim.engine;
+        let links = engine.network.links_of(self.episodes);
+        if may_delay && !links.is_empty() && engine.tape.draw(2) == 1 {
+            let until_ns = engine.now_ns + length_ns;
+            self.delay_messages(&links, until_ns);
+        }
+    }
+
+    /// Makes the messages in flight on `links` arrive no sooner than `until_ns`, in the same order.
+    /// Later ones are dropped, so a grant can outlive both its lease and its revocation.
+    fn delay_messages(&mut self, links: &[(usize, usize)], until_ns: u64) {
+        let engine = &mut self.sim.engine;
+        let mut delayed = Vec::new();
+        let mut waiting = core::mem::replace(&mut engine.queue, Queue::new());
+        while let Some((at_ns, event)) = waiting.pop() {
+            match event {
+                Event::Deliver { from, to, .. }
+                    if at_ns <= until_ns && links.contains(&(from as usize, to as usize)) =>
+                {
+                    delayed.push(event);
+                }
+                _ => engine.queue.push(at_ns, event),
+            }
+        }
+
+        // They are queued behind the end of the partition.
+        engine.counts.add(Fault::Delay, delayed.len() as u64);
+        delayed.into_iter().for_each(|event| engine.queue.push(until_ns, event));
+        engine.trace(TraceEvent::Delayed { links, until_ns });
     }
 }
 

@@ -129,7 +129,10 @@ impl FaultPlan {
                 self.reorder = false;
                 (self.reorder_ppm, self.reorder_hold_ns) = (0, 0);
             }
-            Fault::Delay => (self.delay, self.bytes_per_s) = (None, None),
+            Fault::Delay => {
+                (self.delay, self.bytes_per_s) = (None, None);
+                self.outage = self.outage.map(|outage| Outage { may_delay: false, ..outage });
+            }
             Fault::Partition => self.partition = None,
             Fault::OneWay => self.one_way = None,
             Fault::Partial => self.partial = None,

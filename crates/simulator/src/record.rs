@@ -258,7 +258,8 @@ impl Recorder {
             | TraceEvent::Persisted { .. }
             | TraceEvent::Synced { .. }
             | TraceEvent::Crashed { .. }
-            | TraceEvent::Expedited { .. } => {}
+            | TraceEvent::Expedited { .. }
+            | TraceEvent::Delayed { .. } => {}
         }
     }
 
@@ -289,6 +290,14 @@ impl Recorder {
             TraceEvent::Expedited { latest_ns } => {
                 let waiting = self.in_flight.values_mut().flatten();
                 waiting.for_each(|(arrival_ns, _)| *arrival_ns = latest_ns.min(*arrival_ns));
+            }
+            TraceEvent::Delayed { links, until_ns } => {
+                for &(from, to) in links {
+                    // A message whose time has passed waits at a paused node.
+                    let waiting = self.in_flight.get_mut(&(from as u32, to as u32));
+                    let on_link = waiting.into_iter().flatten().filter(|it| it.0 >= at_ns);
+                    on_link.for_each(|(arrival_ns, _)| *arrival_ns = until_ns.max(*arrival_ns));
+                }
             }
             _ => {}
         }

@@ -31,6 +31,8 @@ pub(crate) enum TraceEvent<'a, P: Process> {
     Note { text: &'a str },
     /// The faults heal, and all messages in flight are rescheduled to arrive by this time.
     Expedited { latest_ns: u64 },
+    /// The messages in flight on these links are rescheduled to arrive no sooner than this time.
+    Delayed { links: &'a [(usize, usize)], until_ns: u64 },
 }
 
 /// The reason why a message is dropped on arrival.

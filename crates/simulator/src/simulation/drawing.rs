@@ -239,7 +239,8 @@ impl State {
             | TraceEvent::Crashed { .. }
             | TraceEvent::Links { .. }
             | TraceEvent::Note { .. }
-            | TraceEvent::Expedited { .. } => Level::Faults,
+            | TraceEvent::Expedited { .. }
+            | TraceEvent::Delayed { .. } => Level::Faults,
         }
     }
 

@@ -104,3 +104,33 @@ fn arrows_start_at_send_time() {
     assert_eq!(arrivals.seen.len(), 180);
     assert_eq!(delays(&diagram.html()), Vec::from_iter(expected));
 }
+
+#[test]
+fn outage_may_delay_messages_in_order() {
+    let gap = Duration::from_millis(100);
+    let configs = [0, 1].map(|node| PingerConfig { node, nodes: 2, gap, sends_max: 800 });
+    let longest_delay_ns = |faults: &str, seed| {
+        let outage = simulator::Outage::nth(0, faults.parse().unwrap());
+        let settings =
+            Settings { plan: FaultPlan { outage, ..FaultPlan::none() }, ..Settings::new(2) };
+        let mut arrivals = Arrivals::during(Duration::from_secs(81));
+        let diagram = SpaceTime::new("pings", ["n0", "n1"]);
+        let tape = Tape::seeded(seed);
+        let (_, diagram) =
+            record::<Pinger, _, _>(&settings, &configs, &mut arrivals, &mut (), tape, diagram)
+                .unwrap();
+
+        for node in [0, 1] {
+            let received = arrivals.seen.iter().filter(|(to, ..)| to.0 == node);
+            assert!(received.is_sorted_by_key(|(_, _, number, _)| number));
+        }
+        let delay_ns = |&(.., number, at_ns): &(_, _, u64, u64)| at_ns - (number + 1) * SECOND / 10;
+        let delays_ns = Vec::from_iter(arrivals.seen.iter().map(delay_ns));
+        assert_eq!(delays(&diagram.html()), delays_ns);
+        delays_ns.into_iter().max().unwrap()
+    };
+
+    let late = |faults| (0..8).filter(|seed| longest_delay_ns(faults, *seed) > 70 * SECOND).count();
+    assert!((1..8).contains(&late("partition,delay")));
+    assert_eq!(late("partition"), 0);
+}
