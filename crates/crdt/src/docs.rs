@@ -3,7 +3,7 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
-/// [LwwRegister]: crate::LwwRegister
+/// [`LwwRegister`]: crate::LwwRegister
 /// [records]: crate::docs::records#moving-stored-data-into-a-map
 /// [`crates/clocks/docs/migration.md`]: # "A file of the repository"
 ///

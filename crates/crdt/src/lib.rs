@@ -1,18 +1,18 @@
 //! <!-- Conflict-free replicated data types. The README is the front page of this crate.
 //! The definitions below point its links at rustdoc's pages instead of at files. -->
 //!
-//! [OrMap]: crate::OrMap
-//! [DeltaSet]: crate::DeltaSet
-//! [OrSet]: crate::OrSet
-//! [Counter]: crate::Counter
-//! [MvRegister]: crate::MvRegister
-//! [LwwRegister]: crate::LwwRegister
-//! [Merge]: crate::Merge
-//! [Diff]: crate::Diff
-//! [TryMerge]: crate::TryMerge
-//! [ReadContext]: crate::ReadContext
+//! [`OrMap`]: crate::OrMap
+//! [`DeltaSet`]: crate::DeltaSet
+//! [`OrSet`]: crate::OrSet
+//! [`Counter`]: crate::Counter
+//! [`MvRegister`]: crate::MvRegister
+//! [`LwwRegister`]: crate::LwwRegister
+//! [`Merge`]: crate::Merge
+//! [`Diff`]: crate::Diff
+//! [`TryMerge`]: crate::TryMerge
+//! [`ReadContext`]: crate::ReadContext
 //! [record]: crate::record!
-//! [Actor]: clocks::Actor
+//! [`Actor`]: clocks::Actor
 //! [records]: crate::docs::records
 //! [reordering]: crate::docs::records#reordering-a-key-or-actor-type
 //! [removed-counters]: crate::docs::removed_counters
