@@ -311,7 +311,7 @@ fn random_admin_request(net: &mut Net, random: &mut Seeded) {
             net.change(leader, &voters, &learners);
         }
         3 if net.is_up(leader) => {
-            net.transfer(leader, Some(id).filter(|_| random.choose(2) == 0));
+            net.transfer(leader, (random.choose(2) == 0).then_some(id));
         }
         _ => {}
     }
