@@ -6,7 +6,7 @@
 //! | seeds | outage |
 //! |---|---|
 //! | 1 | 70 s, which outlasts a timer of 60 s on a clock that is 10 % slow |
-//! | 7 | as much of that as 300 timer events allow; none if that is less than the chaos phase |
+//! | 7 | the same, if timers are so slow that at most 300 would fire in it |
 //! | 9 | none |
 //!
 //! An outage has these parts:
@@ -82,8 +82,7 @@ pub struct Outage {
     /// The time for which other faults wait, in nanoseconds. The outage continues afterwards, for a
     /// quarter of the chaos phase.
     pub length_ns: u64,
-    /// Limits the cost of the outage. Its length is reduced to the time in which this many timers
-    /// fire, at their rate so far. If that is shorter than the chaos phase, there is no outage.
+    /// Limits the cost. There is no outage if more timers would fire in it, at their rate so far.
     pub wakes_max: Option<u64>,
     /// Whether a partition may deliver the messages in flight at its end, instead of dropping them.
     /// Half of them then do, which is a [`Fault::Delay`].
@@ -91,7 +90,7 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// Returns the outage that a campaign gives this seed. Eight of 17 consecutive seeds have one, or
+    /// Returns the outage that a campaign plans for this seed. Eight of 17 consecutive seeds have one, or
     /// every seed if `faults` names [`Fault::Outage`].
     #[must_use]
     pub fn of_seed(seed: u64, faults: FaultSet) -> Option<Self> {
@@ -289,7 +288,7 @@ impl<P: Simulated> Run<'_, P> {
         let interval_ns = engine.now_ns.checked_div(engine.wakes).unwrap_or(u64::MAX);
         let affordable_ns = outage.wakes_max.map_or(u64::MAX, |it| interval_ns.saturating_mul(it));
         match engine.phase.stage {
-            Stage::Planned if affordable_ns < engine.phase.ordinary_ns => {
+            Stage::Planned if affordable_ns < outage.length_ns => {
                 engine.phase.stage = Stage::Decided;
             }
             Stage::Planned if engine.phase.awaits_service && engine.now_ns < STARTUP_MAX_NS => {
@@ -304,10 +303,7 @@ impl<P: Simulated> Run<'_, P> {
                 engine.phase.stage = Stage::Armed { node, messages };
                 engine.queue.push(engine.now_ns + engine.phase.tail_ns() / 2, Event::Outage);
             }
-            Stage::Armed { node, .. } => {
-                let length_ns = outage.length_ns.min(affordable_ns);
-                self.begin_outage(Outage { length_ns, ..outage }, node);
-            }
+            Stage::Armed { node, .. } => self.begin_outage(outage, node),
             Stage::Decided => {}
         }
     }

@@ -19,7 +19,7 @@
 //! In an ordinary run, 2 to 5 clients send up to 50 requests a second, for 2 to 6 s. It has a
 //! random subset of crashes, partitions, lost, repeated and delayed messages, slow steps, slow and
 //! failing disks, and clock faults. Some runs with faults use the write-ahead log of `runtime`, on
-//! a simulated disk. Some seeds also have a `simulator::Outage`, which lasts 70 s in one of 17.
+//! a simulated disk. One seed in 17 also has a `simulator::Outage` of 70 s.
 //! A run with load has 16 or 24 clients, for 4 s, and no random faults.
 
 use std::sync::Arc;

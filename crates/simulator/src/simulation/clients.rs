@@ -81,6 +81,7 @@ pub(super) struct ClientOptions {
     pub(super) pause_ns: u64,
     pub(super) has_retries: bool,
     pub(super) patience: Patience,
+    pub(super) probes_nodes: bool,
 }
 
 /// The source of a new configuration for each restart.
@@ -378,7 +379,7 @@ where
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
         let engine = &mut cx.sim.engine;
-        engine.epilogue = self.description.probes_nodes.then_some(EPILOGUE_TIMER);
+        engine.epilogue = self.options.probes_nodes.then_some(EPILOGUE_TIMER);
         engine.phase.awaits_service = !self.clients.is_empty();
         engine.waits_for_timers = self.options.patience.waits_for_timers;
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));

@@ -18,6 +18,9 @@ use std::fmt::{self, Debug, Write};
 const DRAWS_MIN: u64 = 30;
 const PERCENT_MIN: u64 = 1;
 
+/// Among this many operations, a kind that is not rare occurs twenty times.
+const OPERATIONS_ENOUGH: u64 = 2_000;
+
 /// The length to which a printed input is cut. It may have a large payload.
 const INPUT_BYTES_MAX: usize = 1_024;
 const EXAMPLE_CHARS_MAX: usize = 80;
@@ -77,6 +80,12 @@ impl Kinds {
         let draws_min = DRAWS_MIN.max(self.operations / 100 * PERCENT_MIN);
         let kinds = self.kinds().map(|(_, kind)| kind);
         kinds.filter(move |kind| !kind.is_satisfied && kind.drawn >= draws_min)
+    }
+
+    /// Whether further operations could hardly raise a doubt: every kind has succeeded, and so many
+    /// operations were classified that any other kind is rare.
+    pub(super) fn are_covered(&self) -> bool {
+        self.operations >= OPERATIONS_ENOUGH && self.kinds().all(|(_, kind)| kind.is_satisfied)
     }
 
     fn kinds(&self) -> impl Iterator<Item = (&String, &Kind)> {

@@ -37,6 +37,10 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) patience: Patience,
     /// Whether a run gets all its evidence. A minimization needs only the rule of its violation.
     pub(super) explains: bool,
+    /// Whether the operations are classified, which can take as long as the run.
+    pub(super) classifies: bool,
+    /// Whether the nodes are probed, if the test requires that.
+    pub(super) probes_nodes: bool,
 }
 
 /// A passing run, which the determinism check may repeat.
@@ -73,7 +77,10 @@ where
     M: Model,
     S: Debug + PartialEq,
 {
-    pub(super) fn simulate(&self, seeds: Range<u64>) -> Result<SimulationReport, SimulatorError> {
+    pub(super) fn simulate(
+        mut self,
+        seeds: Range<u64>,
+    ) -> Result<SimulationReport, SimulatorError> {
         let campaign = self.campaign;
         let mut report = SimulationReport::default();
         let mut samples = Vec::new();
@@ -81,6 +88,7 @@ where
         let mut choice_bytes = 0;
 
         for seed in seeds.clone() {
+            self.classifies = !report.notes.kinds.are_covered();
             let (scenario, run) = self.run_seed(seed, choice_bytes)?;
             choice_bytes = choice_bytes.max(run.outcome.choices.byte_len());
             if run.outcome.violation.is_some() {
@@ -184,6 +192,7 @@ where
             pause_ns: settings.plan.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
             has_retries: campaign.has_retries,
             patience: self.patience,
+            probes_nodes: self.probes_nodes && self.description.probes_nodes,
         };
         let clients = Clients::new(*scenario, options, reopen, self.description);
         let operator = match &campaign.operator {
@@ -219,7 +228,7 @@ where
         run.notes.has_settled = !campaign.eventually.is_empty() && run.outcome.holds();
         run.notes.misaddressed = observers.misaddressed;
         run.notes.longest = observers.longest;
-        if self.explains {
+        if self.classifies {
             run.notes.kinds = Kinds::of(history.iter().enumerate().map(|(index, operation)| {
                 let has_succeeded = matches!(operation.completion, Completion::Ok { .. })
                     || late_successes.contains(&OperationId(index));

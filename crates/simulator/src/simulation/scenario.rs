@@ -73,17 +73,17 @@ impl Scenario {
         Self { options: self.options & !(1 << OUTAGE_BIT), ..self }
     }
 
-    /// Adds the reductions. The outage comes first, because it makes each run long. Faults follow,
-    /// because they say the most about the cause.
-    pub(super) fn reductions<'a, E>(
-        mut minimizer: Minimizer<'a, Self, E>,
-    ) -> Minimizer<'a, Self, E> {
+    /// Adds the reductions. The variants that make a run long come first. Faults follow, because they
+    /// say the most about the cause.
+    pub(super) fn reductions<'a, E>(minimizer: Minimizer<'a, Self, E>) -> Minimizer<'a, Self, E> {
         let without_option = |bit: usize| edited(move |it| it.options &= !(1 << bit));
-        minimizer = minimizer.reduction(without_option(OUTAGE_BIT));
-        for fault in Fault::EVERY.into_iter().filter(|fault| !fault.is_variant()) {
-            minimizer = minimizer.reduction(edited(move |it| it.faults.remove(fault)));
-        }
-        (0..OUTAGE_BIT)
+        let without_fault = |fault| edited(move |it| it.faults.remove(fault));
+        let faults = Fault::EVERY.into_iter().filter(|fault| !fault.is_variant());
+
+        let long = [OUTAGE_BIT, 0, 1, 2].map(without_option);
+        let minimizer = long.into_iter().fold(minimizer, Minimizer::reduction);
+        let minimizer = faults.map(without_fault).fold(minimizer, Minimizer::reduction);
+        (3..OUTAGE_BIT)
             .map(without_option)
             .fold(minimizer, Minimizer::reduction)
             .reduction(edited(|it| it.turns /= 2))

@@ -10,7 +10,6 @@ use transport::{Describe, FinalEvent, Process};
 use super::description::Description;
 use super::drawing::Drawing;
 use super::history::{CHECKER_STEPS_MAX, is_liveness, is_same_run};
-use super::kinds::Kinds;
 use super::patience::Patience;
 use super::runner::Runner;
 use super::scenario::Scenario;
@@ -138,8 +137,6 @@ where
             }
         }
 
-        // One run need not succeed in every kind of operation.
-        run.notes.kinds = Kinds::default();
         let mut diagram = drawing.finish(&run);
         let mut report = SimulationReport::default();
         report.add(scenario.seed, run);
@@ -158,7 +155,7 @@ where
         // cluster for a stuck one, so its result is confirmed.
         let mut minimized = None;
         if is_liveness(&failure.violation)
-            && let Some(candidate) = self.reduce(scenario, Patience::SHORT)?
+            && let Some(candidate) = self.reduce(scenario, failure, Patience::SHORT)?
         {
             let outcome =
                 run(&candidate.scenario, Tape::replay(candidate.choices.clone()))?.outcome;
@@ -167,7 +164,7 @@ where
             minimized = is_confirmed.then_some(candidate);
         }
         if minimized.is_none() {
-            minimized = self.reduce(scenario, Patience::FULL)?;
+            minimized = self.reduce(scenario, failure, Patience::FULL)?;
         }
 
         let is_nondeterministic = !is_same_run(&first.outcome, &failure.outcome);
@@ -181,9 +178,12 @@ where
     fn reduce(
         &self,
         scenario: Scenario,
+        failure: &Failure,
         patience: Patience,
     ) -> Result<Option<Minimized<Scenario>>, SimulatorError> {
-        let runner = Runner { patience, explains: false, ..self.runner() };
+        // The probes follow the history, so they cannot affect its verdict.
+        let probes_nodes = failure.violation.rule != "linearizability";
+        let runner = Runner { patience, explains: false, probes_nodes, ..self.runner() };
         let mut minimizer = Minimizer::new(|scenario, tape| {
             let mut outcome = runner.run(scenario, tape, None)?.outcome;
             // A history that exhausts the checker costs far more than its run.
@@ -198,7 +198,15 @@ where
 
     fn runner(&self) -> Runner<'_, P, M, S> {
         let Self { campaign, model, description } = self;
-        Runner { campaign, model, description, patience: Patience::FULL, explains: true }
+        Runner {
+            campaign,
+            model,
+            description,
+            patience: Patience::FULL,
+            explains: true,
+            classifies: false,
+            probes_nodes: true,
+        }
     }
 }
 

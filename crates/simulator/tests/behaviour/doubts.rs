@@ -1,7 +1,9 @@
 //! Campaigns that have not tested what was asked, and so have no verdict.
 #![cfg(feature = "checker")]
 
-use simulator::{Campaign, Fault, SimulationReport, Specification, Trial};
+use std::cell::Cell;
+
+use simulator::{Campaign, Fault, FaultSet, SimulationReport, Specification, Trial};
 use transport::RequestId;
 use transport::environment::Choose;
 
@@ -13,6 +15,18 @@ fn rejected_kind_of_operation_is_unknown() {
 
     let declared = test(campaign(&[Mode::RejectsWrites], "all")).may_block(Option::is_some);
     assert!(declared.simulate(0..20).unwrap().holds());
+}
+
+#[test]
+fn late_success_of_a_kind_counts() {
+    let runs = Cell::new(0);
+    let open = |_, _| {
+        runs.set(runs.get() + 1);
+        if runs.get() == 30 { Mode::Correct } else { Mode::RejectsWrites }
+    };
+    let trial = Trial { faults: FaultSet::none(), ..Trial::default() };
+    let report = test(Campaign::open(1, open).trial(trial)).simulate(0..30).unwrap();
+    assert!(report.holds(), "{report}");
 }
 
 #[test]

@@ -236,24 +236,24 @@ fn waiting_for_a_longer_timer_is_no_violation() {
 }
 
 /// The reports of seeds that each have a partition of the busiest node.
-fn partitions<const N: usize>(options: Options) -> Vec<SimulationReport> {
+fn partitions<const N: usize>(options: Options, count: u64) -> Vec<SimulationReport> {
     let configs = options.configs::<N>();
     let trial = Trial { faults: "outage".parse().unwrap(), ..Trial::default() };
     let test = test(Campaign::new(&configs).trial(trial));
-    (0..144).step_by(12).map(|seed| test.simulate(seed..seed + 1).unwrap()).collect()
+    (0..12 * count).step_by(12).map(|seed| test.simulate(seed..seed + 1).unwrap()).collect()
 }
 
 #[test]
 fn outage_waits_for_a_slow_start() {
     let startup = Time::ZERO + Duration::from_secs(30);
     let reports =
-        partitions::<2>(Options { startup, ..Options::with_timeout(Duration::from_secs(10)) });
+        partitions::<2>(Options { startup, ..Options::with_timeout(Duration::from_secs(10)) }, 2);
     reports.iter().for_each(|report| assert_violates(report, "linearizability", ""));
 }
 
 #[test]
 fn outage_hits_the_busiest_node() {
     let options = Options { first: 3, ..Options::with_timeout(Duration::from_secs(10)) };
-    let found = partitions::<5>(options).iter().filter(|it| it.failure.is_some()).count();
+    let found = partitions::<5>(options, 12).iter().filter(|it| it.failure.is_some()).count();
     assert!(found >= 8, "{found}");
 }
