@@ -59,12 +59,14 @@ impl<P: Explorable, C: Clients<P>> Rounds<'_, P, C> {
             return Ok(result);
         }
 
-        let next = if has_optional_fsync && self.has_record {
-            Some(Budgets { has_slow_disks: true, ..first.clone() })
+        // Slow disks get half of the states, because the rounds may have to continue without them.
+        let mut end = if has_optional_fsync && self.has_record {
+            let next = Budgets { has_slow_disks: true, ..first.clone() };
+            self.deepen(&mut result, Some(next), allowance / 2)?
         } else {
-            self.with_more_wakes(&result)
+            let next = self.with_more_wakes(&result);
+            self.deepen(&mut result, next, allowance)?
         };
-        let mut end = self.deepen(&mut result, next, allowance)?;
 
         if end == StopReason::StatesMax && has_optional_fsync && self.has_record {
             let next = self.with_more_wakes(&result);

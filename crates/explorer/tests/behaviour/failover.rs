@@ -88,8 +88,9 @@ fn too_many_slow_disk_states_leave_timeouts_to_fast_disks() {
     let states = |model: Explorer<_, _>| model.with_wakes(1).run().unwrap().counts.states;
     let (fast, slow) = (states(model().with_fast_disks()), states(model().with_slow_disks()));
 
-    // The first limit ends the first round with slow disks, and the second one the next.
-    for (states_max, disks) in [(slow, "fast disks"), (fast + slow + 1, "slow disks")] {
+    // Slow disks get half of the remaining states. The first limit ends their first round, and the
+    // second one the next.
+    for (states_max, disks) in [(slow, "fast disks"), (fast + 2 * slow + 2, "slow disks")] {
         let explored = model().with_states_max(states_max).run().unwrap();
         assert!(explored.holds() && explored.to_string().ends_with(disks), "{explored}");
 
