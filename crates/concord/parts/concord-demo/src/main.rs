@@ -21,7 +21,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
 /// A seed determines one run, with all its faults.
-const SEEDS: Range<u64> = 0..20;
+const SEEDS: Range<u64> = 50..70;
 
 const NEXT: &str = "\
 Next:
