@@ -153,7 +153,8 @@ impl Service for Orders {
 
 #[test]
 fn probes_repeat_no_command() {
-    simulate::<Orders>(1, |random| random.below(1 << 40)).unwrap();
+    // The simulator would draw one wide choice anew, but repeats narrow ones.
+    simulate::<Orders>(1, |random| (0..5).fold(0, |id, _| id << 8 | random.below(256))).unwrap();
 }
 
 #[test]

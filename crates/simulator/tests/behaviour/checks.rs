@@ -126,8 +126,8 @@ fn silent_followers_do_not_stop_the_load() {
 fn defaults_include_late_duplicates_and_unordered_resume() {
     let nodes = [Mode::SendsTo(2), Mode::SendsTo(2), Mode::AssumesOrder];
     assert!(simulate_reads(&nodes, "none").holds());
-    for fault in ["duplicate", "pause"] {
-        assert_violates(&simulate_reads(&nodes, fault), "panic", "an old message");
+    for faults in ["duplicate", "pause,-slow-step,-triggered,-outage"] {
+        assert_violates(&simulate_reads(&nodes, faults), "panic", "an old message");
     }
 }
 

@@ -5,7 +5,9 @@ use std::cell::Cell;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use simulator::{Campaign, Fault, SimulationReport, Test, Trial};
+use simulator::{
+    Campaign, Fault, OPERATOR_TIMER, SimulationReport, Test, Trial, Workload, WorkloadContext,
+};
 use transport::RequestOutcome::{Done, NotExecuted, Unknown};
 use transport::{Context, Describe, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 
@@ -256,4 +258,41 @@ fn outage_hits_the_busiest_node() {
     let options = Options { first: 3, ..Options::with_timeout(Duration::from_secs(10)) };
     let found = partitions::<5>(options, 12).iter().filter(|it| it.failure.is_some()).count();
     assert!(found >= 8, "{found}");
+}
+
+/// Stops a run whose faults last 30 s, which leaves it without a verdict.
+struct Impatient;
+
+impl Workload<Node> for Impatient {
+    fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
+        cx.set_timer(Duration::from_secs(30), OPERATOR_TIMER);
+    }
+
+    fn on_timer(&mut self, _: u64, cx: &mut WorkloadContext<'_, Node>) {
+        if !cx.is_healed() {
+            cx.stop();
+        }
+    }
+
+    fn on_event(&mut self, _: NodeId, _: Response, _: &mut WorkloadContext<'_, Node>) {}
+
+    fn is_done(&self) -> bool {
+        true
+    }
+}
+
+#[test]
+fn outage_without_a_verdict_is_dropped_unless_named() {
+    let configs = Options::with_timeout(Duration::from_secs(10)).configs::<1>();
+    let simulate = |faults: &str| {
+        let campaign = Campaign::new(&configs)
+            .trial(Trial { faults: faults.parse().unwrap(), ..Trial::default() })
+            .operator(|| Impatient)
+            .eventually("anything", Duration::ZERO, Duration::ZERO, |_| Ok(()));
+        test(campaign).simulate(0..20).unwrap()
+    };
+
+    let report = simulate("crash");
+    assert!(report.holds() && report.faults.get(Fault::Outage) == 0, "{report}");
+    assert_eq!(simulate("crash,outage").unknown.len(), 20);
 }
