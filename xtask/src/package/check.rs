@@ -45,9 +45,12 @@ fn check(workspace: &Workspace) -> Result<Findings, String> {
     let mut findings = Findings::default();
     let mut count = 0;
     for library in DEFAULT_LIBRARIES {
-        // Its README says that the example also uses that crate.
-        let needed: &[&str] =
-            if library == "simulator" { &[library, "paxos-core"] } else { &[library] };
+        // These READMEs say that an example also uses another crate.
+        let needed: &[&str] = match library {
+            "simulator" => &[library, "paxos-core"],
+            "cap-model" => &[library, "raft-core"],
+            _ => &[library],
+        };
         create_user(&users, library, needed, &generated.version)?;
         let package = format!("{}-{}", prefixed(library), generated.version);
         let programs =
