@@ -50,7 +50,6 @@ Caveats
   is seeded randomly in each process.
   uhlc takes a lock and our Hlc does not, so other rows show Hlc in a Mutex and AtomicHlc, all
   on one thread. With a zero physical clock, only the logical counter advances.
-  treeclocks is measured on histories for which its results are correct (see the README).
   `cargo xtask bench clocks --allocations` counts allocations.
   Results apply to this machine only.";
 

@@ -1,9 +1,7 @@
 //! Benchmarks of interval tree clocks, after a random history among a fixed number of actors.
 //!
-//! The competitor's join can exceed the least upper bound: a subtree of base `a` and a leaf `b > a`
-//! become the subtree lifted by `b - a`. [`wrong_answers`] counts the resulting wrong comparisons.
-//! The bug cannot occur if only every second actor has events, so timings use such histories, on
-//! which both libraries agree.
+//! [`wrong_answers`] compares both libraries with the causal order. In the histories of the timings,
+//! every second actor has events.
 
 use std::collections::BTreeSet;
 use std::hint::black_box;
