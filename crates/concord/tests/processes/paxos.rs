@@ -16,7 +16,7 @@ fn paxos_holds_under_every_fault() {
         assert!(operations[outcome].as_u64() > Some(0), "{object}");
     }
     let faults = object["faults"].as_object().expect("a map");
-    assert_eq!(faults.len(), 16, "every fault was delivered: {object}");
+    assert_eq!(faults.len(), 22, "every fault was delivered: {object}");
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn crdt_protocols_hold_under_all_faults() {
         assert_eq!(output.code, 0, "{output:?}");
         let object = &output.json()[0];
         assert!(object["operations"]["ok"].as_u64() > Some(20_000), "{object}");
-        assert_eq!(object["faults"].as_object().map(serde_json::Map::len), Some(15), "{object}");
+        assert_eq!(object["faults"].as_object().map(serde_json::Map::len), Some(21), "{object}");
         for situation in situations {
             assert!(object["situations"][situation].as_u64() > Some(50), "{situation}: {object}");
         }
