@@ -3,7 +3,9 @@ const assert = require('assert');
 const http = require('http');
 const { createClient } = require('redis');
 const session = require('express-session');
-const { RedisStore } = require('connect-redis');
+// connect-redis is only an ES module, and `import` ignores NODE_PATH. It is installed beside express-session.
+const manifest = require('module').findPackageJSON('connect-redis', require.resolve('express-session'));
+const { RedisStore } = require(require('path').join(manifest, '..', require(manifest).exports['.'].import));
 
 (async () => {
   const client = await createClient({ url: process.env.URL }).connect();
