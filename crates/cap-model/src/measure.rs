@@ -67,7 +67,7 @@ pub struct Measurement<M: Model> {
     pub shape: Shape,
     /// The number of seeds that were run.
     pub seeds: u32,
-    /// What the clients of each side see of each operation, over all seeds.
+    /// The results for each side and operation, over all seeds.
     pub rows: Vec<Row>,
     /// Each operation at each node, in the first seed.
     pub trials: Vec<Trial<M::Output>>,

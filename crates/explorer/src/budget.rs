@@ -9,7 +9,7 @@ use transport::NodeId;
 use crate::interner::Interner;
 use crate::{ExploreError, Network};
 
-/// What a search allowed in each trace. A verdict says nothing about traces beyond these budgets.
+/// The faults that a search allowed in each trace. A verdict covers no trace beyond these budgets.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Budgets {

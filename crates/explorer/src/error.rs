@@ -29,7 +29,7 @@ pub enum ExploreError {
     ImpossibleFault {
         /// The method of [`Explorer`](crate::Explorer) that requested the fault.
         option: &'static str,
-        /// What rules it out.
+        /// The reason why it cannot occur.
         reason: &'static str,
     },
     /// The process rejected its configuration, or its records after a crash.

@@ -47,7 +47,7 @@ impl Transition {
     }
 }
 
-/// What a search has seen of the timers of the nodes that may time out.
+/// The timers that a search has seen, at the nodes that may time out.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Timers {
     NeverSet,

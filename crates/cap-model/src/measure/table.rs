@@ -22,7 +22,7 @@ const HEADER: [&str; 8] = [
     "consistency",
 ];
 
-/// What the clients on one side see of one operation. Each node of the side has one client in each
+/// The results of one operation for the clients on one side. Each node of the side has one client in each
 /// seed, which tries all nodes of the side.
 ///
 /// ```

@@ -9,7 +9,7 @@ use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
 const PRIMARY: NodeId = NodeId(0);
 
-/// What fills the cache of a backup.
+/// The access that fills the cache of a backup.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fill {
     Never,
