@@ -480,12 +480,11 @@ where
 
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.healed_at = Some(cx.now());
-        if self.description.assumed_output.is_some() {
-            self.clients.iter_mut().for_each(|client| client.is_done = true);
-        }
         self.fair_from = Some(cx.now() + FAIR_AFTER);
-        if self.description.requires_responses {
+        if self.description.expects_responses() {
             self.unanswered.start(self.options.patience.limit, cx);
+        } else {
+            self.clients.iter_mut().for_each(|client| client.is_done = true);
         }
     }
 
