@@ -5,6 +5,11 @@ mod channel;
 #[cfg(feature = "std")]
 pub use channel::ChannelEndpoint;
 
+#[cfg(feature = "std")]
+mod channel_network;
+#[cfg(feature = "std")]
+pub use channel_network::{AlreadyConnected, ChannelNetwork};
+
 pub(crate) mod envelope;
 pub use envelope::{Envelope, ReceiveError, SendError};
 

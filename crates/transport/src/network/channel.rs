@@ -1,6 +1,6 @@
 //! An in-memory transport with one bounded channel per node.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::{Arc, Weak};
 use alloc::task::Wake;
 use alloc::vec::Vec;
@@ -14,14 +14,15 @@ use crossbeam_channel::{
     Receiver, RecvTimeoutError, Sender, TryRecvError, TrySendError, bounded, select,
 };
 
-use crate::network::{Envelope, ReceiveError, SendError};
+use super::channel_network::Routes;
+use crate::network::{ChannelNetwork, Envelope, ReceiveError, SendError};
 use crate::{NodeId, Transport};
 
 /// One node's endpoint of an in-memory network. It can be moved to another thread.
 ///
 /// Each node has two queues of equal capacity: one for messages from peers and one for messages to
 /// itself. Delivery is FIFO per source and target, without loss or duplication. Dropping an
-/// endpoint disconnects its node.
+/// endpoint disconnects its node; a [`ChannelNetwork`] can connect it again.
 ///
 /// **With a [`Driver`](crate::driver::Driver), it is an unreliable network.** A send to a full
 /// queue fails, and the driver drops that message; only
@@ -48,8 +49,7 @@ use crate::{NodeId, Transport};
 /// ```
 pub struct ChannelEndpoint<M> {
     node: NodeId,
-    // Excludes the node's own sender, which would keep the inbox connected forever.
-    peers: BTreeMap<NodeId, Sender<Envelope<M>>>,
+    peers: Arc<Routes<M>>,
     inbox: Receiver<Envelope<M>>,
     to_self: VecDeque<Envelope<M>>,
     to_self_next: bool,
@@ -72,37 +72,35 @@ impl Wake for Signal {
 }
 
 impl<M> ChannelEndpoint<M> {
-    /// Creates a fully connected network, and returns one endpoint per distinct node, in ascending
-    /// order.
+    /// Creates a fully connected network with fixed nodes, and returns one endpoint per distinct
+    /// node, in ascending order. To add or restart nodes, use a [`ChannelNetwork`].
     ///
     /// Each queue is preallocated for `capacity` envelopes. The network uses O(nodes · capacity)
     /// memory and O(nodes²) channel handles.
     #[must_use]
     pub fn network(nodes: impl IntoIterator<Item = NodeId>, capacity: NonZeroUsize) -> Vec<Self> {
         let nodes: BTreeSet<NodeId> = nodes.into_iter().collect();
-        let (senders, inboxes): (BTreeMap<_, _>, Vec<_>) = nodes
-            .into_iter()
-            .map(|node| {
-                let (sender, inbox) = bounded(capacity.get());
-                ((node, sender), (node, inbox))
-            })
-            .unzip();
+        let mut network = ChannelNetwork::new(capacity);
+        // The nodes are distinct, so each connects.
+        nodes.into_iter().flat_map(|node| network.connect(node)).collect()
+    }
 
-        let endpoint = |(node, inbox)| {
-            let mut peers = senders.clone();
-            peers.remove(&node);
-            Self {
-                node,
-                peers,
-                inbox,
-                to_self: VecDeque::new(),
-                to_self_next: true,
-                capacity,
-                wakes: None,
-                peers_disconnected: false,
-            }
-        };
-        inboxes.into_iter().map(endpoint).collect()
+    pub(super) const fn new(
+        node: NodeId,
+        peers: Arc<Routes<M>>,
+        inbox: Receiver<Envelope<M>>,
+        capacity: NonZeroUsize,
+    ) -> Self {
+        Self {
+            node,
+            peers,
+            inbox,
+            to_self: VecDeque::new(),
+            to_self_next: true,
+            capacity,
+            wakes: None,
+            peers_disconnected: false,
+        }
     }
 
     /// Returns a handle with which any thread can make the current or next
@@ -147,7 +145,7 @@ impl<M> ChannelEndpoint<M> {
 
     /// The other nodes of the network in ascending order, including disconnected ones.
     pub fn peers(&self) -> impl ExactSizeIterator<Item = NodeId> + '_ {
-        self.peers.keys().copied()
+        self.peers.lock().keys().copied().collect::<Vec<_>>().into_iter()
     }
 
     fn can_be_woken(&self) -> bool {
@@ -180,7 +178,8 @@ impl<M> Transport for ChannelEndpoint<M> {
             return self.send_to_self(envelope);
         }
 
-        let Some(peer) = self.peers.get(&envelope.target) else {
+        let peers = self.peers.lock();
+        let Some(peer) = peers.get(&envelope.target) else {
             return Err(SendError::UnknownTarget(envelope));
         };
         peer.try_send(envelope).map_err(|error| match error {

@@ -115,7 +115,7 @@ pub enum SendError<T> {
     /// The network has no such node.
     #[error("the target is unknown")]
     UnknownTarget(T),
-    /// The target has disconnected permanently.
+    /// The target has disconnected.
     #[error("the target has disconnected")]
     Disconnected(T),
     /// The envelope names another node as its source.

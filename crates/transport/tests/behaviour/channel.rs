@@ -4,7 +4,9 @@ use std::num::NonZeroUsize;
 use std::thread;
 use std::time::Duration;
 
-use transport::network::{ChannelEndpoint, Envelope, ReceiveError, SendError};
+use transport::network::{
+    AlreadyConnected, ChannelEndpoint, ChannelNetwork, Envelope, ReceiveError, SendError,
+};
 use transport::{NodeId, Transport};
 
 fn network(nodes: u32, capacity: usize) -> Vec<ChannelEndpoint<u64>> {
@@ -205,6 +207,57 @@ fn dropped_waker_causes_no_busy_loop() {
     drop(nodes[0].waker());
     assert_eq!(nodes[0].receive_timeout(Duration::MAX), Ok(None));
     assert!(blocks(&mut nodes[0]));
+}
+
+#[test]
+fn added_node_reaches_waiting_peer() {
+    let mut network = ChannelNetwork::new(NonZeroUsize::MIN);
+    let mut one = network.connect(NodeId(1)).unwrap();
+    assert!(blocks(&mut one), "a peer may still connect");
+
+    let echo = thread::spawn(move || {
+        let received = one.receive_timeout(Duration::from_secs(20)).unwrap().unwrap();
+        one.send(envelope(1, 2, received.message + 1))
+    });
+    let mut two = network.connect(NodeId(2)).unwrap();
+    two.send(envelope(2, 1, 7)).unwrap();
+    assert_eq!(echo.join().expect("no panic"), Ok(()));
+    assert_eq!(two.try_receive(), Ok(Some(envelope(1, 2, 8))));
+
+    assert_eq!(two.try_receive(), Ok(None));
+    drop(network);
+    assert_eq!(two.try_receive(), Err(ReceiveError::Disconnected));
+}
+
+#[test]
+fn reconnected_node_gets_only_new_messages() {
+    let mut network = ChannelNetwork::new(NonZeroUsize::MIN);
+    let [mut one, two] = [1, 2].map(|id| network.connect(NodeId(id)).unwrap());
+    one.send(envelope(1, 2, 10)).unwrap();
+    drop(two);
+    assert_eq!(one.send(envelope(1, 2, 11)), Err(SendError::Disconnected(envelope(1, 2, 11))));
+
+    // Node 3 is added while node 2 is down.
+    let three = network.connect(NodeId(3)).unwrap();
+    let mut two = network.connect(NodeId(2)).unwrap();
+    assert!(two.peers().eq([NodeId(1), NodeId(3)]));
+    for mut peer in [one, three] {
+        let id = peer.node().0;
+        peer.send(envelope(id, 2, 12)).unwrap();
+        assert_eq!(two.try_receive(), Ok(Some(envelope(id, 2, 12))));
+        two.send(envelope(2, id, 13)).unwrap();
+        assert_eq!(peer.try_receive(), Ok(Some(envelope(2, id, 13))));
+    }
+}
+
+#[test]
+fn node_cannot_have_two_endpoints() {
+    let mut network = ChannelNetwork::new(NonZeroUsize::MIN);
+    let [mut one, mut two] = [1, 2].map(|id| network.connect(NodeId(id)).unwrap());
+    assert_eq!(network.connect(NodeId(2)).err(), Some(AlreadyConnected { node: NodeId(2) }));
+
+    one.send(envelope(1, 2, 7)).unwrap();
+    assert_eq!(two.try_receive(), Ok(Some(envelope(1, 2, 7))));
 }
 
 /// Whether `receive_timeout` blocks for its full timeout.
