@@ -44,7 +44,7 @@ use core::{fmt, mem};
 use transport::wrapper::{self, Verifier};
 use transport::{
     Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
-    Token, Warning,
+    Token,
 };
 
 use self::session::{Arrival, Outgoing, Position, Session};
@@ -92,6 +92,7 @@ use crate::recovery::Order;
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Fifo<P: Process, W = Shallow> {
+    node: NodeId,
     process: P,
     effects: Effects<P>,
     verifier: VerifierOf<P>,
@@ -140,6 +141,7 @@ where
 
         let peers = sorted(&config.peers);
         Ok(Self {
+            node: config.node,
             process,
             effects: Effects::new(),
             verifier: Verifier::NONE,
@@ -201,10 +203,10 @@ where
 
     /// Whether `peer` is this node, and its session follows rule 5. A node that is listed among its
     /// own peers has an ordinary session instead.
-    fn is_loopback(&self, peer: NodeId, cx: &Context<'_, Self>) -> bool {
+    fn is_loopback(&self, peer: NodeId) -> bool {
         match self.session_index(peer) {
             Some(index) => index == self.peers_len,
-            None => cx.node() == Some(peer),
+            None => peer == self.node,
         }
     }
 
@@ -237,18 +239,11 @@ where
 
     /// Queues and sends a message of the inner process (rules 2 and 3 in `session.rs`).
     fn send(&mut self, to: NodeId, message: P::Message, after: Token, cx: &mut Context<'_, Self>) {
-        if self.is_loopback(to, cx) && self.sessions.len() == self.peers_len {
+        if self.is_loopback(to) && self.sessions.len() == self.peers_len {
             self.sessions.push(Session::loopback(to, self.incarnation.number));
         }
 
         let Some(index) = self.session_index(to) else {
-            if cx.node().is_none() && self.counts.messages_unroutable == 0 {
-                let advice = "if that is this node, the event loop must call `Context::with_node`";
-                cx.warn(Warning::new(
-                    "unnamed-node",
-                    format_args!("messages to {to} are dropped: {advice}"),
-                ));
-            }
             increment(&mut self.counts.messages_unroutable);
             return;
         };
@@ -317,7 +312,7 @@ where
     fn on_frame(&mut self, from: NodeId, received: Frame<P::Message>, cx: &mut Context<'_, Self>) {
         // A node knows its own incarnation, so any other is over, even one with a higher number
         // from before a lost disk.
-        if self.is_loopback(from, cx) && received.incarnation != self.incarnation.number {
+        if self.is_loopback(from) && received.incarnation != self.incarnation.number {
             return increment(&mut self.counts.frames_stale);
         }
 
@@ -549,6 +544,8 @@ where
 
         match input {
             Input::Start => {
+                cx.name_node(self.node);
+
                 // Peers keep sending to the previous incarnation until they learn of this one.
                 let retransmit_at = cx.now().plus_nanos(self.repeat_ns);
                 for session in &mut self.sessions {

@@ -566,7 +566,6 @@ where
     );
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        // An enclosing `Fifo` would drop the loopback's markers unless it knows the node.
         cx.name_node(self.node);
         if self.incarnation.token.is_none() {
             // This record precedes those of the inner process, so that tokens stay in order.

@@ -16,13 +16,14 @@
 //! | [`wake`](Driver::wake) | the deadline has passed | steps `Wake` |
 //! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::environment::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
 //! | any step | the process reuses a token | the driver stops permanently, and returns only the error |
+//! | | the process has another node's ID, or reads a [missing wall clock](Now) | the same, and the step has no effect |
 //! | [`shut_down`](Driver::shut_down) | | completes the open requests, and consumes the driver |
 //!
 //! # Invariants
 //!
 //! - Effects are returned in the order in which they pass the gate, and never before their records
 //!   are durable.
-//! - The monotonic time that the process sees never decreases.
+//! - The monotonic time that the process sees never decreases, and never serves as its wall clock.
 //! - The number of effects that wait for the disk or for the caller is bounded, except for effects
 //!   caused by wake-ups and fsync acknowledgements. The number of pending warnings is bounded too.
 //! - A process never runs over a transport whose size limit was not passed to it.
@@ -101,12 +102,16 @@ use crate::Transport;
 use crate::environment::{EffectOf, Gate, Seeded, StepMonitor, is_wake_due};
 use crate::{Context, Effect, Effects, Input, Limits, NodeId, Process, Time, Token, Warning};
 
-#[cfg(feature = "std")]
+// Without an operating system, the clocks of `std` panic.
+#[cfg(all(feature = "std", not(all(target_family = "wasm", target_os = "unknown"))))]
 mod clock;
-#[cfg(feature = "std")]
+#[cfg(all(feature = "std", not(all(target_family = "wasm", target_os = "unknown"))))]
 pub use clock::SystemClock;
 
 mod constructors;
+
+mod misuse;
+pub(crate) use misuse::Misuse;
 
 mod parts;
 pub use parts::{Busy, DriverError, Now, Output, OutputOf, Shutdown};
@@ -232,8 +237,8 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::Contract`] or [`DriverError::Limit`], on this and every later call. Stop the
-    /// node.
+    /// [`DriverError::Contract`], [`DriverError::ForeignConfig`], [`DriverError::NoWallClock`] or
+    /// [`DriverError::Limit`], on this and every later call. Stop the node.
     pub fn next_effect(&mut self) -> Result<Option<EffectOf<P>>, DriverError> {
         self.check()?;
         let effect = self.ready.pop_front();
@@ -256,9 +261,20 @@ impl<P: Process> Driver<P> {
     ///
     /// Nothing more is written or sent. An event whose record is not durable is discarded, as in a
     /// crash. So drain the outputs and report the last fsync first, unless the disk has failed.
+    ///
+    /// After [`DriverError::ForeignConfig`] or [`DriverError::NoWallClock`], the state of the process
+    /// is invalid, so it completes no request. The error is then the last warning.
     pub fn shut_down(mut self, queued: Vec<P::Request>, now: impl Into<Now>) -> Shutdown<P::Event> {
         self.set_time(now.into());
-        self.call(|process, cx| process.shut_down(queued, cx));
+        let outcome = match self.failure.take() {
+            Some(error @ (DriverError::ForeignConfig { .. } | DriverError::NoWallClock)) => {
+                Err(error)
+            }
+            _ => self.call(|process, cx| process.shut_down(queued, cx)),
+        };
+        if let Err(error) = outcome {
+            self.warnings.push(Warning::new("shutdown-failed", error));
+        }
 
         let durable_to = self.gate.durable_to();
         let effects = self.ready.into_iter().chain(self.effects.drain());
@@ -369,7 +385,11 @@ impl<P: Process> Driver<P> {
             return;
         }
 
-        self.call(|process, cx| process.step(input, cx));
+        if let Err(error) = self.call(|process, cx| process.step(input, cx)) {
+            self.failure = Some(error);
+            return;
+        }
+
         let passed = self.effects.drain().try_for_each(|effect| {
             self.ready.extend(self.gate.pass(effect)?);
             Ok(())
@@ -378,12 +398,25 @@ impl<P: Process> Driver<P> {
         self.was_full |= !self.has_room();
     }
 
-    fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
+    /// Calls the process. If that reveals a misuse of the driver, it discards all that the call
+    /// produced.
+    fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) -> Result<(), DriverError> {
+        let misuse = Misuse::default();
+        let earlier_warnings = self.warnings.len();
+
         let Now { monotonic, wall } = self.now;
         let cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
-        let cx = if self.is_disk_full { cx.with_monitor(&FullDisk) } else { cx };
-        call(&mut self.process, &mut cx.with_node(self.node).with_warnings(&mut self.warnings));
+        let cx = cx.with_node(self.node).with_warnings(&mut self.warnings).with_misuse(&misuse);
+        let mut cx = if self.is_disk_full { cx.with_monitor(&FullDisk) } else { cx };
+        call(&mut self.process, &mut cx);
+
+        let outcome = misuse.check(self.node);
+        if outcome.is_err() {
+            self.effects.drain().for_each(drop);
+            self.warnings.truncate(earlier_warnings);
+        }
         self.trim_warnings();
+        outcome
     }
 
     fn trim_warnings(&mut self) {

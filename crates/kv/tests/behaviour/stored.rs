@@ -4,6 +4,7 @@
 use kv::{Ask, Command, Config, Event, Kv, Operation, Rejection, Reply, Request, SessionId};
 use raft_core::{Index, Message, Record};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
+use transport::driver::Now;
 use transport::{Driver, Effect, NodeId, RequestId, Time};
 
 #[test]
@@ -26,7 +27,7 @@ fn stored_variants_keep_their_indexes() {
 }
 
 /// Long enough after the start for a sole voter to elect itself.
-const NOW: Time = Time::from_millis(1_000);
+const NOW: Now = Now::simulated(Time::from_millis(1_000));
 
 /// Makes all records durable, and returns the last event.
 fn settle(node: &mut Driver<Kv>) -> Option<Event> {
@@ -49,7 +50,7 @@ fn log_with_snapshot_keeps_keys_and_replies() {
     let config = Config::new(raft_core::Config::new(id, [id]).unwrap()).value_bytes_max(8).unwrap();
     let log = fixture::log("log", include_str!("../data/log-55605d8.txt"));
     let mut node = Driver::<Kv>::recover(id, &config, log, 0).unwrap();
-    for time in [Time::ZERO, NOW] {
+    for time in [Now::simulated(Time::ZERO), NOW] {
         node.wake(time);
     }
     settle(&mut node);

@@ -6,6 +6,7 @@ mod changes;
 mod clocks;
 mod common;
 mod diagnostics;
+mod driver;
 mod external;
 mod forced_recovery;
 mod frames;

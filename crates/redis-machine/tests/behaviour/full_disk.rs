@@ -21,7 +21,7 @@ impl Cluster {
             Driver::recover(id, &NodeConfig::new(raft), Vec::new(), id.0.into()).unwrap()
         };
         let drivers = (0..size).map(NodeId).map(driver).collect();
-        let mut cluster = Self { drivers, now: Time::ZERO.into(), full: Vec::new() };
+        let mut cluster = Self { drivers, now: Now::simulated(Time::ZERO), full: Vec::new() };
         cluster.call(&["SET", "order", "1"]).unwrap();
         cluster
     }

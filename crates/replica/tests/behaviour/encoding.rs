@@ -7,6 +7,7 @@ use replica::{Config, Event, Machine, Plan, Refusal, Request, Routed};
 use runtime::Notice;
 use serde::{Deserialize, Serialize};
 use transport::codec::Bincode;
+use transport::driver::Now;
 use transport::environment::EncodingError;
 use transport::groups::{self, GroupId, Groups};
 use transport::{Driver, Effect, Limits, NodeId, RequestId, Time};
@@ -173,7 +174,7 @@ fn wrapped_replica_rejects_an_undecodable_command() {
     // The node has ten seconds to elect itself.
     let mut refusals = Vec::new();
     for second in 0..12 {
-        let now = Time::from_millis(1_000 * second);
+        let now = Now::simulated(Time::from_millis(1_000 * second));
         if second == 10 {
             let request = Request { id: RequestId(1), ask: Op::Json(7.into()) };
             assert!(node.request(groups::Request::Ask { group, request }, now).is_ok());

@@ -26,9 +26,10 @@ pub const FRAME_BYTES: usize = 64;
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct FifoConfig<C> {
+    /// This node.
+    pub node: NodeId,
     /// The nodes with which this node has sessions. Messages to other nodes are dropped and
-    /// counted. The node itself needs no entry, provided that the environment or an inner wrapper
-    /// [names it](transport::Context::node).
+    /// counted. The node itself needs no entry.
     pub peers: Vec<NodeId>,
     /// The size of the send window and of the receiver's reorder buffer, in messages. Must be
     /// positive, and equal on all nodes. Default: 64.
@@ -64,6 +65,7 @@ impl<C> FifoConfig<C> {
     pub fn new(node: NodeId, members: impl IntoIterator<Item = NodeId>, process: C) -> Self {
         let others = members.into_iter().filter(|&member| member != node);
         Self {
+            node,
             peers: others.collect(),
             window: 64,
             unacknowledged_max: 65_536,

@@ -197,17 +197,6 @@ fn fifo_opens_no_session_to_a_stranger() {
     assert_eq!(cluster.running(A).unwrap().counts().messages_unroutable, 1);
 }
 
-#[test]
-fn fifo_warns_once_if_it_cannot_recognize_its_node() {
-    let mut node = Fifo::<_>::new(Courier(0), &FifoConfig::new(A, [A], ())).unwrap();
-    let (mut choices, mut effects, mut warnings) = (Seeded::new(1), Effects::new(), Vec::new());
-    for input in [Input::Start, Input::Request(vec![A]), Input::Request(vec![A])] {
-        let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
-        node.step(input, &mut cx.with_warnings(&mut warnings));
-    }
-    assert!(warnings.iter().map(|warning| warning.kind).eq(["unnamed-node"]));
-}
-
 /// A program of 0.1.5 builds its contexts without the node.
 #[test]
 fn snapshot_completes_in_a_loop_that_names_no_node() {

@@ -11,6 +11,7 @@ use snapshot::{
     Snapshotting,
 };
 use std::hash::{BuildHasher, RandomState};
+use transport::driver::DriverError;
 use transport::{
     Context, Describe, Driver, Effects, FinalEvent, Input, Limits, NodeId, Process, Recover,
     RequestId, Time,
@@ -114,4 +115,23 @@ fn restored_states_differ_by_restore_and_process() {
         assert_ne!(restore(1, 20), other);
         assert_ne!(hasher.hash_one(restore(1, 20)), hasher.hash_one(other));
     }
+}
+
+#[test]
+fn driver_rejects_configuration_of_another_node() {
+    const NODES: [NodeId; 2] = [NodeId(1), NodeId(2)];
+
+    fn check<P: Recover>(config: &P::Config) {
+        let [configured, node] = NODES;
+        let errors = NODES.map(|id| {
+            let mut driver = Driver::<P>::recover(id, config, vec![], 1).unwrap();
+            driver.wake(Time::ZERO);
+            driver.next_effect().err()
+        });
+        assert_eq!(errors, [None, Some(DriverError::ForeignConfig { node, configured })]);
+    }
+
+    check::<Fifo<Bank>>(&FifoConfig::new(NODES[0], NODES, 100));
+    check::<Snapshotting<Bank>>(&SnapshotConfig::new(NODES[0], NODES, 100));
+    check::<Traced<Bank>>(&TracedConfig::new(NODES[0], NODES, 100));
 }

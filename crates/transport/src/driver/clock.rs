@@ -14,7 +14,8 @@ use crate::Time;
 /// Reads the monotonic clock and the wall clock of the operating system, for a
 /// [`Driver`](super::Driver).
 ///
-/// Use one clock, or copies of it, for the lifetime of a driver.
+/// Use one clock, or copies of it, for the lifetime of a driver. It does not exist on
+/// `wasm32-unknown-unknown`: build a [`Now`] from the clocks of the host there.
 ///
 /// ```
 /// use transport::driver::SystemClock;

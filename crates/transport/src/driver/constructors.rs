@@ -7,7 +7,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use super::{Driver, Now};
-use crate::environment::{Gate, Seeded};
+use crate::environment::{Choose, Gate, Seeded};
 use crate::{Effects, NodeId, Process, Recover, Stored, Time};
 
 impl<P: Recover> Driver<P> {
@@ -16,7 +16,8 @@ impl<P: Recover> Driver<P> {
     ///
     /// # Errors
     ///
-    /// The same as for [`Recover::recover`].
+    /// The same as for [`Recover::recover`]. The configuration of another node is detected in the
+    /// first step, as [`DriverError::ForeignConfig`](super::DriverError::ForeignConfig).
     pub fn recover(
         node: NodeId,
         config: &P::Config,
@@ -31,12 +32,15 @@ impl<P: Recover> Driver<P> {
 impl<P: Process> Driver<P> {
     /// Drives a process that has not started, with the outbox that [`Recover::resume`] returned.
     ///
-    /// `seed` determines the random choices of the process, such as election timeouts. It must
-    /// differ between nodes and between restarts, so a server should take it from the operating
-    /// system.
+    /// `seed` determines the random choices of the process, such as election timeouts and IDs. It is
+    /// mixed with `node` and the latest token, so all nodes of a test can share one. A server takes
+    /// it from the operating system, because a restart without a new record would repeat the
+    /// choices.
     #[must_use]
     pub fn new(node: NodeId, process: P, effects: Effects<P>, seed: u64) -> Self {
         let durable_to = effects.last_token();
+        // Nodes with equal choices would draw equal timeouts, and split every vote.
+        let seed = mix(mix(seed, node.0.into()), durable_to.0);
         Self {
             node,
             process,
@@ -58,4 +62,10 @@ impl<P: Process> Driver<P> {
             failure: None,
         }
     }
+}
+
+/// Derives a seed from `seed` and `value`. It scrambles `seed` first, or a seed that equals the
+/// node's ID would cancel it.
+fn mix(seed: u64, value: u64) -> u64 {
+    Seeded::new(seed).choose(u64::MAX) ^ value
 }

@@ -10,20 +10,38 @@ use crate::{LimitError, NodeId, Process, Time, Token, Warning};
 
 /// A reading of both clocks of a node. With the feature `std`, `SystemClock::now` returns one.
 ///
-/// A single [`Time`] converts into both, which suits a virtual clock in a test. **Do not pass a
-/// node's uptime that way.** A last-writer-wins store orders writes by the wall clock, so the node
-/// that has run longest would overwrite newer writes.
+/// A single [`Time`] converts into a reading without a wall clock, which is enough for Raft and
+/// Paxos. If a process reads the wall clock then, as a last-writer-wins store does, the driver stops
+/// with [`DriverError::NoWallClock`]. In a test, use [`Now::simulated`] for such a process.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Now {
     /// The monotonic time, which is used for deadlines. Its origin is arbitrary.
     pub monotonic: Time,
-    /// The time since the Unix epoch. It may jump.
+    /// The time since the Unix epoch, which may jump. [`Time::MAX`] means that there is no wall clock.
     pub wall: Time,
 }
 
-impl From<Time> for Now {
-    fn from(time: Time) -> Self {
+impl Now {
+    pub(crate) const NO_WALL: Time = Time::MAX;
+
+    /// A reading of a virtual clock that all nodes of a test share, and that serves as both clocks.
+    ///
+    /// ```
+    /// use transport::Time;
+    /// use transport::driver::Now;
+    ///
+    /// let time = Time::from_millis(5);
+    /// assert_eq!(Now::simulated(time), Now { monotonic: time, wall: time });
+    /// ```
+    #[must_use]
+    pub const fn simulated(time: Time) -> Self {
         Self { monotonic: time, wall: time }
+    }
+}
+
+impl From<Time> for Now {
+    fn from(monotonic: Time) -> Self {
+        Self { monotonic, wall: Self::NO_WALL }
     }
 }
 
@@ -83,6 +101,20 @@ pub enum DriverError {
         /// The node of the driver.
         node: NodeId,
     },
+    /// The process was configured for another node than its driver.
+    #[error("the driver of {node} was given the configuration of {configured}")]
+    ForeignConfig {
+        /// The node of the driver.
+        node: NodeId,
+        /// The node in the configuration.
+        configured: NodeId,
+    },
+    /// The process read the wall clock, but the driver was given only a monotonic [`Time`].
+    #[error(
+        "the process reads the wall clock, but the driver got only a `Time`: pass \
+         `SystemClock::now()`, or `Now::simulated(time)` in a test"
+    )]
+    NoWallClock,
     /// A record was reported durable before the driver returned it to the caller.
     #[error("the record {token} cannot be durable: it has not been written")]
     NotWritten {

@@ -22,7 +22,7 @@ impl<P: Process> Driver<P> {
     /// # Errors
     ///
     /// [`DriverError::Receive`] when no input can arrive any more, or after an I/O error;
-    /// [`DriverError::Contract`]; and the errors of [`fit`](Self::fit).
+    /// and the errors of [`next_effect`](Self::next_effect) and [`fit`](Self::fit).
     pub fn pump<N: Into<Now>>(
         &mut self,
         transport: &mut impl Transport<Message = P::Message>,
@@ -79,8 +79,8 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::TooLarge`], [`DriverError::ForeignTransport`], [`DriverError::Contract`], and
-    /// the errors of [`fit`](Self::fit).
+    /// [`DriverError::TooLarge`], [`DriverError::ForeignTransport`], and the errors of
+    /// [`next_effect`](Self::next_effect) and [`fit`](Self::fit).
     pub fn next_output(
         &mut self,
         transport: &mut impl Transport<Message = P::Message>,

@@ -14,7 +14,7 @@ use transport::{
 
 const NODE: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
-const ZERO: Time = Time::ZERO;
+const ZERO: Now = Now::simulated(Time::ZERO);
 
 #[derive(Debug, PartialEq)]
 enum Request {
@@ -210,7 +210,7 @@ fn reused_token_stops_driver() {
 #[test]
 fn continuous_inputs_do_not_starve_deadline() {
     let (mut driver, _) = node();
-    driver.request(Request::Alarm(ZERO), ZERO).unwrap();
+    driver.request(Request::Alarm(Time::ZERO), ZERO).unwrap();
     (0..2 * INPUTS_PER_WAKE).for_each(|_| driver.receive(PEER, 0, ZERO));
     let wake = driver.process().inputs.iter().position(|input| input == "Wake");
     assert_eq!(wake, Some(1 + INPUTS_PER_WAKE));
@@ -220,9 +220,9 @@ fn continuous_inputs_do_not_starve_deadline() {
 fn only_wall_time_can_decrease() {
     let (mut driver, _) = node();
     let [early, late] = [1, 5].map(Time::from_millis);
-    driver.receive(PEER, 0, late);
-    driver.receive(PEER, 0, Now { monotonic: early, wall: ZERO });
-    assert_eq!(driver.process().clocks, (late, ZERO));
+    driver.receive(PEER, 0, Now::simulated(late));
+    driver.receive(PEER, 0, Now { monotonic: early, wall: Time::ZERO });
+    assert_eq!(driver.process().clocks, (late, Time::ZERO));
 }
 
 #[test]
@@ -232,14 +232,14 @@ fn pump_waits_exactly_until_deadline() {
     assert_eq!((&driver.process().inputs[..], wire.waits.len()), (&["Start".to_owned()][..], 0));
 
     driver.request(Request::Alarm(Time::from_millis(30)), ZERO).unwrap();
-    driver.pump(&mut wire, || Time::from_millis(10)).unwrap();
+    driver.pump(&mut wire, || Now::simulated(Time::from_millis(10))).unwrap();
     assert_eq!(driver.deadline(), Some(Time::from_millis(30)));
 
-    let mut readings = [25, 30].map(Time::from_millis).into_iter();
+    let mut readings = [25, 30].map(Time::from_millis).map(Now::simulated).into_iter();
     driver.pump(&mut wire, || readings.next().unwrap()).unwrap();
     assert_eq!(driver.deadline(), None);
 
-    driver.pump(&mut wire, || Time::from_millis(30)).unwrap();
+    driver.pump(&mut wire, || Now::simulated(Time::from_millis(30))).unwrap();
     assert_eq!(wire.waits, [20, 5, 86_400_000].map(Duration::from_millis));
 }
 
@@ -431,12 +431,12 @@ fn shutdown_delivers_only_durable_events() {
 #[cfg(feature = "std")]
 #[test]
 fn system_clock_separates_wall_time_from_uptime() {
-    let wall = || ZERO + std::time::UNIX_EPOCH.elapsed().unwrap();
+    let wall = || Time::ZERO + std::time::UNIX_EPOCH.elapsed().unwrap();
     let hour = Duration::from_secs(3_600);
     let (mut driver, _) = node();
     driver.receive(PEER, 0, transport::driver::SystemClock::new().now());
 
     let (monotonic, seen) = driver.process().clocks;
-    assert!(monotonic < ZERO + hour);
+    assert!(monotonic < Time::ZERO + hour);
     assert!(wall().since(seen) < hour && seen.since(wall()) < hour);
 }

@@ -7,6 +7,7 @@ mod cluster;
 mod context;
 mod contract;
 mod driver;
+mod driver_setup;
 #[cfg(feature = "codec")]
 mod frames;
 mod gate;

@@ -21,6 +21,7 @@ use snapshot::restore::{CheckedConfig, CheckedRestore, RestoreId, RestoredConfig
 use snapshot::trace::{Traced, TracedConfig};
 use snapshot::verify::Journaled;
 use snapshot::{SnapshotConfig, SnapshotId, SnapshotRequest, Snapshotting};
+use transport::driver::Now;
 use transport::environment::Disk;
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Driver, Effect, NodeId, Recover, RequestId, Stored, Time, Token};
@@ -116,7 +117,7 @@ impl<P: Recover<Record: Clone, Event: Debug>> Subject<P> {
         let mut wire: Vec<(NodeId, NodeId, P::Message)> = Vec::new();
 
         for tick in round * TICKS..(round + 1) * TICKS {
-            let now = Time::from_millis(tick * TICK_MS);
+            let now = Now::simulated(Time::from_millis(tick * TICK_MS));
             let isolated = (30..70).contains(&(tick % TICKS)).then_some(NODES[round as usize % 3]);
             for (from, to, message) in mem::take(&mut wire) {
                 if isolated != Some(from) && isolated != Some(to) {
