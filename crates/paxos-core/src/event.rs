@@ -1,6 +1,7 @@
 //! The client interface: requests to a node, and the events that it emits.
 
 use transport::environment::EncodingError;
+use transport::groups::Identified;
 use transport::{FinalEvent, RequestId};
 
 use crate::Ballot;
@@ -43,6 +44,12 @@ impl<V> Request<V> {
         match self {
             Self::Propose { id, .. } | Self::Learn { id } => *id,
         }
+    }
+}
+
+impl<V> Identified for Request<V> {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id())
     }
 }
 

@@ -1,5 +1,7 @@
 //! Process groups: isolation between groups, and compaction of the shared log.
 
+mod on_demand;
+
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -29,6 +31,7 @@ struct TestNode {
     deadline: Option<Time>,
     wakes_forever: bool,
     woken: usize,
+    starts: usize,
     durable: Token,
     bytes_max: usize,
 }
@@ -96,7 +99,7 @@ impl Process for TestNode {
                 self.deadline = self.deadline.filter(|_| self.wakes_forever);
             }
             Input::Durable(token) => self.durable = token,
-            Input::Start => {}
+            Input::Start => self.starts += 1,
         }
     }
 
@@ -151,6 +154,7 @@ impl Recover for TestNode {
             deadline,
             wakes_forever,
             woken,
+            starts: 0,
             durable: Token::NONE,
             bytes_max,
         })
