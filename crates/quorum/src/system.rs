@@ -322,6 +322,48 @@ fn to_node_set(chosen: &[bool]) -> NodeSet {
 }
 
 impl<N> QuorumSystem<N> {
+    /// A hash of the weights and the definition of the quorums, without the members' names.
+    ///
+    /// Equal systems have the same fingerprint on every platform and in every release, so a log can
+    /// store it to detect an edited configuration.
+    ///
+    /// ```
+    /// use quorum::QuorumSystem;
+    /// let majority = QuorumSystem::majority([1, 2, 3])?.fingerprint();
+    /// assert_eq!(majority, QuorumSystem::flexible([1, 2, 3], 2, 2)?.fingerprint());
+    /// assert_ne!(majority, QuorumSystem::flexible([1, 2, 3], 1, 3)?.fingerprint());
+    /// # Ok::<(), quorum::QuorumError<i32>>(())
+    /// ```
+    #[must_use]
+    pub fn fingerprint(&self) -> u64 {
+        // FNV-1a.
+        let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+        let mut add = |word: u64| {
+            for byte in word.to_le_bytes() {
+                hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+            }
+        };
+
+        self.members.iter().for_each(|&(_, weight)| add(weight));
+        for side in [Side::Read, Side::Write] {
+            add(u64::MAX);
+            match &self.rule {
+                Rule::Weights { read, write } => add(for_side(side, *read, *write)),
+                Rule::Expressions(pair) => {
+                    for step in pair.formula(side).steps() {
+                        add(match *step {
+                            Step::Node(index) => 1 << 32 | u64::from(index),
+                            Step::Choose { needed, of } => {
+                                2 << 32 | u64::from(needed) << 16 | u64::from(of)
+                            }
+                        });
+                    }
+                }
+            }
+        }
+        hash
+    }
+
     /// Returns the members in sorted order.
     pub fn members(&self) -> impl ExactSizeIterator<Item = &N> {
         self.members.iter().map(|(node, _)| node)
