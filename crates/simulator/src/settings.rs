@@ -55,6 +55,10 @@ pub struct Settings {
     pub timeline_max: usize,
     /// Whether the timeline also records every input and effect, which is slow. Default: `false`.
     pub is_traced: bool,
+    /// Whether new nodes run the [founding handshake](transport::founding), as they do in production.
+    /// By default the simulator vouches for each log until its disk is lost.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub runs_founding: bool,
 }
 
 impl Settings {
@@ -79,6 +83,7 @@ impl Settings {
             gated_max: 65_536,
             timeline_max: 200,
             is_traced: false,
+            runs_founding: false,
         }
     }
 

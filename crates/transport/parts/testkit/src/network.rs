@@ -81,14 +81,13 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
     /// Starts all nodes of the cluster, with slow disks, on a network that only delays messages.
     pub fn start(mut cluster: Cluster<P, M>, seed: u64) -> Self {
         cluster.sync_at_once(false);
+        let cluster = cluster.with_seed(seed).start().unwrap();
         let mut network = Self {
             random: Seeded::new(seed),
             sync_after: Some(Duration::from_micros(100)),
-            ..Self::new(cluster.with_seed(seed))
+            ..Self::new(cluster)
         };
-        for id in network.ids() {
-            network.restart(id);
-        }
+        network.schedule();
         network
     }
 

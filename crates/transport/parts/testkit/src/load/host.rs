@@ -71,6 +71,7 @@ impl<P: Process<Record: Serialize>> Host<P> {
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
         let choices = self.choices.get_or_insert_with(|| Seeded::new(cx.choose(u64::MAX)));
         let inner = Context::new(cx.now(), cx.wall(), choices, &mut self.effects);
+        let inner = inner.with_intact_log(cx.has_intact_log());
         self.process.step(input, &mut inner.with_monitor(&self.processor));
 
         for effect in self.effects.drain() {
