@@ -17,6 +17,8 @@ pub struct Case {
     pub clients: u32,
     /// The total number of client operations during fault injection.
     pub operations: u64,
+    /// See [`Setup::runs_founding`].
+    pub runs_founding: bool,
     /// See [`Setup::is_short`].
     pub is_short: bool,
 }
@@ -58,6 +60,9 @@ pub struct Setup {
     /// Whether records also pass through the runtime's write-ahead log, on a simulated disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_log: bool,
+    /// Whether the nodes run the founding handshake. A lost disk is then wiped, and not declared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_founding: bool,
     /// Whether the run has few operations and no faults, so that it needs little time to issue them
     /// and to settle.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -1,5 +1,7 @@
-//! Checks on simulated disks: trial recovery for durability invariants, and replacement of a lost
-//! disk.
+//! Checks on simulated disks: trial recovery for durability invariants, and the replacement or
+//! wiping of a lost disk.
+
+use std::collections::BTreeSet;
 
 use simulator::{Cluster, Simulated, Violation};
 use transport::{NodeId, Recover, Stored, Token};
@@ -69,6 +71,46 @@ pub fn recover<P: Simulated>(node: NodeId, cluster: &Cluster<'_, P>) -> Result<P
     let config = cluster.config(node).expect("every node of the cluster has a configuration");
     P::recover(config, cluster.durable(node).to_vec())
         .map_err(|error| Violation::new("recovery", format!("{node}: {error}")))
+}
+
+/// How a protocol treats a node with an empty log.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum EmptyLogs {
+    /// It has no founding handshake.
+    Unchecked,
+    /// The node stays out. Only the seeds that run the founding handshake lose disks.
+    StayOut,
+    /// The node stays out, unless the loss is declared. The seeds that run the founding handshake
+    /// wipe disks, and the others replace them.
+    StayOutOrRejoin,
+}
+
+/// Undeclared disk loss: a node restarts with an empty log and its usual configuration.
+#[derive(Clone, Debug, Default)]
+pub struct WipedDisks {
+    wiped: BTreeSet<NodeId>,
+}
+
+impl WipedDisks {
+    /// Wipes the disk of `node`, if the nodes that have never lost theirs remain enough for the
+    /// protocol. `suffices` decides that, and must require at least one initial member.
+    pub fn wipe<P: Simulated<Config: Clone>>(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, P>,
+        suffices: impl FnOnce(&dyn Fn(&NodeId) -> bool) -> bool,
+    ) -> Option<P::Config> {
+        if !suffices(&|other| *other != node && !self.wiped.contains(other)) {
+            return None;
+        }
+        self.wiped.insert(node);
+        cluster.config(node).cloned()
+    }
+
+    /// Whether `node` has lost its disk, and so may stay out for ever.
+    pub fn contains(&self, node: NodeId) -> bool {
+        self.wiped.contains(&node)
+    }
 }
 
 /// Disk loss, for protocols in which a node rebuilds its state from all others.

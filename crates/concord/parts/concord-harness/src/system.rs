@@ -20,6 +20,7 @@ use transport::{Describe, Effect, NodeId, Process, Recover, Summary};
 
 use super::case::{Case, Setup, nanos};
 use super::clients::short_names;
+use super::disks::EmptyLogs;
 use super::evidence::Evidence;
 use super::faults::Faults;
 use super::situations::Situations;
@@ -59,6 +60,9 @@ pub trait System {
 
     /// The rare situations that a campaign with the default number of seeds must cover.
     const SITUATIONS: &[&str] = &[];
+
+    /// The protocol's handling of a node with an empty log.
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::Unchecked;
 
     /// Whether a node with the rank [`Summary::LEADS`] has won an election.
     const LEADER_IS_ELECTED: bool = true;
@@ -215,6 +219,8 @@ pub struct Entry {
     pub seeds: u64,
     /// The situations that a campaign of the default size must cover.
     pub situations: &'static [&'static str],
+    /// The protocol's handling of a node with an empty log.
+    pub empty_logs: EmptyLogs,
     /// The faults that the protocol tolerates.
     pub faults: fn() -> FaultSet,
     /// Draws the limits of the nodes.
@@ -233,6 +239,7 @@ impl Entry {
             chaos: S::CHAOS,
             seeds: S::SEEDS,
             situations: S::SITUATIONS,
+            empty_logs: S::EMPTY_LOGS,
             faults: S::faults,
             limits: |choices, faults| {
                 let mut limits = S::limits(choices);
@@ -334,6 +341,7 @@ fn settings(case: &Case, setup: &Setup, chaos: Duration) -> Settings {
         plan: FaultPlan { chaos_ns: nanos(case.phase(chaos)), ..setup.plan.clone() },
         progress_ns: nanos(PROGRESS * case.clients.div_ceil(25)),
         events_max: EVENTS_MAX,
+        runs_founding: setup.runs_founding,
         ..Settings::new(case.nodes)
     }
 }

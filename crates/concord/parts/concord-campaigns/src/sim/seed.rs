@@ -1,6 +1,7 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
 
 use concord_harness::case::{Case, Setup, nanos};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::faults::Faults;
 use concord_harness::system::SeedRun;
 use concord_models::explore::weaknesses;
@@ -26,6 +27,10 @@ const LIFE_CYCLE_STREAM: u64 = 101;
 /// One in this many seeds of the Raft-based protocols runs the real write-ahead log.
 const SEEDS_PER_STORED_LOG: u64 = 8;
 const STORED_LOG_STREAM: u64 = 102;
+
+/// One seed in this many runs the founding handshake, and wipes disks.
+const SEEDS_PER_FOUNDING: u64 = 4;
+const FOUNDING_STREAM: u64 = 103;
 
 /// The options of a campaign. Together with a seed, they determine a run.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -60,7 +65,7 @@ impl Scenario {
         }
 
         let system = self.protocol.entry();
-        let enabled = self.enabled_faults()?;
+        let mut enabled = self.enabled_faults()?;
         let is_short =
             enabled.is_empty() && !self.slow_steps && self.operations <= SHORT_OPERATIONS_MAX;
         let limits = if is_short {
@@ -72,6 +77,10 @@ impl Scenario {
 
         let life_cycle = (self.has_life_cycles() && Plan::is_due(seed))
             .then(|| Plan::draw(&mut Tape::seeded_stream(seed, LIFE_CYCLE_STREAM)));
+        let runs_founding = !is_short && self.runs_founding(seed);
+        if system.empty_logs == EmptyLogs::StayOut && !runs_founding {
+            enabled.remove(Fault::LostDisk);
+        }
         let mut plan = self.plan(seed, enabled);
         if life_cycle.is_some() {
             plan = Plan::supported_faults(plan);
@@ -84,6 +93,7 @@ impl Scenario {
             is_thorough: false,
             stores_log: matches!(self.protocol, Protocol::Raft | Protocol::Redis)
                 && Tape::seeded_stream(seed, STORED_LOG_STREAM).choose(SEEDS_PER_STORED_LOG) == 0,
+            runs_founding,
             is_short,
             drawn: None,
         })
@@ -95,6 +105,7 @@ impl Scenario {
             nodes: self.nodes,
             clients: self.clients,
             operations: self.operations,
+            runs_founding: setup.runs_founding,
             is_short: setup.is_short,
         };
         let run = || match &setup.life_cycle {
@@ -138,6 +149,17 @@ impl Scenario {
         plan
     }
 
+    /// Whether a seed runs the founding handshake. Every seed does if that is the only way to lose
+    /// a disk, and the fault is required.
+    fn runs_founding(&self, seed: u64) -> bool {
+        let is_drawn = Tape::seeded_stream(seed, FOUNDING_STREAM).choose(SEEDS_PER_FOUNDING) == 0;
+        match self.protocol.entry().empty_logs {
+            EmptyLogs::Unchecked => false,
+            EmptyLogs::StayOut => is_drawn || self.faults.requires(Fault::LostDisk),
+            EmptyLogs::StayOutOrRejoin => is_drawn,
+        }
+    }
+
     /// Whether some seeds simulate a life cycle. That has faults and hosts of its own, but none of
     /// the variants, which every seed must have if they are named.
     fn has_life_cycles(&self) -> bool {
@@ -163,6 +185,10 @@ impl Scenario {
         let mut possible = (self.protocol.entry().faults)();
         if self.nodes < 3 {
             possible.remove(Fault::Partial);
+        }
+        // A node that stays out must leave a majority.
+        if self.nodes < 3 && self.protocol.entry().empty_logs == EmptyLogs::StayOut {
+            possible.remove(Fault::LostDisk);
         }
         if self.nodes < 2 {
             possible.remove(Fault::LostDisk);
