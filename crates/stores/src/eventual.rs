@@ -91,10 +91,11 @@
 //! logged like any other state, so neither a delayed message nor a long-absent replica can
 //! resurrect a value.
 //!
-//! With [`Config::purge_interval`], replicas garbage-collect the tombstones that all of them hold.
-//! Nothing is purged while a member is down, or without that setting. Tombstones count towards
-//! `keys_max` until they are purged. Purges proceed in batches of keys, and a lost batch is
-//! repeated after at least 16 ms per kB and peer.
+//! Tombstones count towards `keys_max` until they are *purged*: replicas garbage-collect those that
+//! all of them hold, so nothing is purged while a member is down. A purge begins every
+//! [`Config::purge_interval`], or as soon as tombstones number 4,096 or take half of the room that
+//! the values leave. Purges proceed in batches of keys, and a lost batch is repeated after at least
+//! 16 ms per kB and peer.
 //!
 //! # Anti-entropy
 //!

@@ -12,6 +12,10 @@
 //! value carry the sender's latest purge number, and a replica that has dropped keys in a purge
 //! rejects messages from before it. Each store's `purge` module has the safety argument.
 //!
+//! A node has a timer only while it holds tombstones, so an idle store has none. The leader begins
+//! a purge one interval after the first tombstone or the last purge, or earlier if new tombstones
+//! are about to fill the store ([`Backlog`]).
+//!
 //! The leader repeats its request with exponential backoff. However short the interval is, the
 //! copies together take no more than the slowest supported link carries (`src/flow.rs`).
 
@@ -22,6 +26,8 @@ use transport::{Bytes, NodeId, Time, Token};
 
 use crate::flow::transmission_ns;
 
+/// The default of `purge_interval`.
+pub(crate) const INTERVAL_NS: u64 = 10_000_000_000;
 /// The maximum number of keys per purge, which bounds the work of a step.
 pub(crate) const KEYS_MAX: usize = 4_096;
 /// The highest purge number. A higher one indicates a faulty sender.
@@ -42,6 +48,24 @@ pub struct Purges<N> {
     pub floor: N,
 }
 
+/// The tombstones of a replica, and the room that it has left.
+#[derive(Clone, Copy)]
+pub(crate) struct Backlog {
+    pub(crate) tombstones: usize,
+    /// The number of keys, including tombstones.
+    pub(crate) keys: usize,
+    pub(crate) keys_max: usize,
+}
+
+impl Backlog {
+    /// Whether the tombstones fill a batch, or half of the room that the values leave. A store that
+    /// is full of values still collects some, and does not run a purge for each delete.
+    fn is_urgent(self) -> bool {
+        let room = self.keys_max.saturating_sub(self.keys);
+        self.tombstones >= room.max(self.keys_max / 64).min(KEYS_MAX)
+    }
+}
+
 /// The volatile state of the latest purge, with tombstones of type `T`. After a restart, a node
 /// reports no keys for it.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -60,6 +84,10 @@ pub(crate) struct Purge<T> {
     /// The time of the leader's next purge or retransmission, or of another member's next repair.
     pub(crate) due: Option<Time>,
     wait_intervals: u64,
+    /// The number of tombstones at the end of the previous step.
+    tombstones: usize,
+    /// Whether that number has risen since the leader began its latest purge.
+    has_new_tombstones: bool,
 }
 
 impl<T> Default for Purge<T> {
@@ -72,11 +100,34 @@ impl<T> Default for Purge<T> {
             last: None,
             due: None,
             wait_intervals: 1,
+            tombstones: 0,
+            has_new_tombstones: false,
         }
     }
 }
 
 impl<T: Clone> Purge<T> {
+    /// Starts, advances or stops the timer at the end of a step.
+    pub(crate) fn watch(&mut self, backlog: Backlog, is_leader: bool, now: Time, interval_ns: u64) {
+        self.has_new_tombstones |= is_leader && backlog.tombstones > self.tombstones;
+        self.tombstones = backlog.tombstones;
+        if self.is_leading() {
+            return;
+        }
+
+        if backlog.tombstones == 0 {
+            self.due = None;
+            self.last = None;
+            self.has_new_tombstones = false;
+        } else if self.has_new_tombstones && backlog.is_urgent() {
+            // Tombstones that a purge has failed to drop do not hasten the next one.
+            self.has_new_tombstones = false;
+            self.due = Some(now);
+        } else if self.due.is_none() {
+            self.due = Some(now.plus_nanos(interval_ns));
+        }
+    }
+
     /// Enters the next purge, and finds the candidates that this replica holds.
     pub(crate) fn enter(&mut self, candidates: Vec<T>, holds: impl Fn(&T) -> bool) {
         let indexed = (0..).zip(&candidates);
@@ -96,6 +147,7 @@ impl<T: Clone> Purge<T> {
     pub(crate) fn lead(&mut self, peers: impl Iterator<Item = NodeId>, record: Token) {
         self.missing = peers.collect();
         self.begin_token = Some(record);
+        self.has_new_tombstones = false;
         self.wait_intervals = 1;
     }
 

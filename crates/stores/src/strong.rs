@@ -78,8 +78,10 @@
 //! (unlike scylladb#28125). Memory is still bounded: a writer first stores a new key locally, and
 //! only below `keys_max`, so a replica holds at most members × `keys_max` keys.
 //!
-//! Tombstones count towards `keys_max`. With [`Config::purge_interval`], every tombstone is purged
-//! while all members are up, even if some have missed its delete. A key is skipped while it has a
+//! Tombstones count towards `keys_max` until they are purged. A purge begins every
+//! [`Config::purge_interval`], or as soon as tombstones number 4,096 or take half of the room that
+//! the values leave. A store without tombstones has no timer. Every tombstone is purged while all
+//! members are up, even if some have missed its delete. A key is skipped while it has a
 //! pending operation. After an outage, the repair of missed deletes starts within about 64
 //! intervals, and then handles 4,096 tombstones or 1 MiB of values every four intervals. It may
 //! briefly take a full replica beyond its limit.

@@ -8,6 +8,7 @@ use transport::NodeId;
 use super::Versions;
 use super::fit::WriteLimits;
 use super::formats::ValueKind;
+use crate::purge;
 
 /// The maximum cluster size. Every key has a counter for each member.
 const MEMBERS_MAX: usize = 1_024;
@@ -36,7 +37,7 @@ pub(super) const OVERHEAD_BYTES: usize = 64;
 /// | `requests_max` | 65,536 | To limit the memory of responses that wait for the disk. |
 /// | `checkpoint_bytes_min` | 64 KiB | To checkpoint a small state more or less often. |
 /// | `checkpoint_changes` | none | Checkpoints should depend on the number of changes, and not on their size. |
-/// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
+/// | `purge_interval` | 10 s | Tombstones should go sooner, or in fewer batches. |
 /// | `allow_empty_deletes` | off | Clients expect `Deleted` for a delete with an empty context. |
 ///
 /// ```
@@ -69,7 +70,7 @@ pub struct Config {
     pub(super) requests_max: usize,
     pub(super) checkpoint_bytes_min: u64,
     pub(super) checkpoint_changes: Option<usize>,
-    pub(super) purge_interval_ns: Option<u64>,
+    pub(super) purge_interval_ns: u64,
     pub(super) allows_empty_deletes: bool,
     /// `Crdts` exactly if this is part of the CRDT store's configuration.
     pub(super) values: ValueKind,
@@ -155,7 +156,7 @@ impl Config {
             requests_max: 65_536,
             checkpoint_bytes_min: 64 << 10,
             checkpoint_changes: None,
-            purge_interval_ns: None,
+            purge_interval_ns: purge::INTERVAL_NS,
             allows_empty_deletes: false,
             values: ValueKind::Opaque,
             bytes_max: usize::MAX,
@@ -270,9 +271,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Enables garbage collection of tombstones at this interval. A tombstone is purged after every
-    /// member has stored it, so none is purged while a member is down. By default tombstones are
-    /// kept forever.
+    /// Sets the interval of the garbage collection of tombstones. A tombstone is purged after every
+    /// member has stored it, so none is purged while a member is down.
     ///
     /// ```
     /// use core::time::Duration;
@@ -286,7 +286,7 @@ impl Config {
     ///
     /// The interval is zero.
     pub fn purge_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
-        self.purge_interval_ns = Some(positive_ns(interval, "purge_interval")?);
+        self.purge_interval_ns = positive_ns(interval, "purge_interval")?;
         Ok(self)
     }
 

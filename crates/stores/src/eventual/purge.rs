@@ -25,7 +25,7 @@ use super::dropped::DroppedTombstones;
 use super::page::estimated_bytes;
 use super::repair::Transfer;
 use super::{EventualStore, KeyVersions, Message, Record};
-use crate::purge::{KEYS_MAX, NUMBER_MAX};
+use crate::purge::{Backlog, KEYS_MAX, NUMBER_MAX};
 
 /// The purge number of a replica that has entered none. Purges are numbered from 1.
 pub(super) const BEFORE_FIRST_PURGE: u64 = 0;
@@ -40,24 +40,31 @@ impl EventualStore {
         }
     }
 
-    /// The member that leads purges; `None` if they are disabled.
-    fn leader(&self) -> Option<NodeId> {
-        let is_enabled = self.config.purge_interval_ns.is_some();
-        is_enabled.then(|| self.config.members()[0])
+    /// The member that leads purges.
+    fn leader(&self) -> NodeId {
+        self.config.members()[0]
     }
 
     fn is_leader(&self) -> bool {
-        self.leader() == Some(self.config.id())
+        self.leader() == self.config.id()
     }
 
-    /// Sets the leader's timer to expire after this many purge intervals. Other members have none.
+    /// Keeps the leader's timer running while it holds tombstones. Other members have no timer.
+    pub(super) fn watch_tombstones(&mut self, cx: &Context<'_, Self>) {
+        if self.is_leader() {
+            let backlog = Backlog {
+                tombstones: self.table.deleted_len(),
+                keys: self.table.len(),
+                keys_max: self.config.keys_max,
+            };
+            self.latest_purge.watch(backlog, true, cx.now(), self.config.purge_interval_ns);
+        }
+    }
+
+    /// Sets the leader's timer to expire after this many purge intervals.
     pub(super) fn schedule_purge(&mut self, intervals: u64, cx: &Context<'_, Self>) {
-        self.latest_purge.due = match self.config.purge_interval_ns {
-            Some(interval_ns) if self.is_leader() => {
-                Some(cx.now().plus_nanos(interval_ns.saturating_mul(intervals)))
-            }
-            _ => None,
-        };
+        let wait_ns = self.config.purge_interval_ns.saturating_mul(intervals);
+        self.latest_purge.due = Some(cx.now().plus_nanos(wait_ns));
     }
 
     /// Handles the leader's timer: begins a purge, or repeats the request of the current one.
@@ -137,7 +144,7 @@ impl EventualStore {
             self.config.values.is_deleted(&item.versions)
                 && self.config.allows(&item.key, &item.versions)
         };
-        if self.leader() != Some(from) || purge > NUMBER_MAX || !items.iter().all(is_valid) {
+        if self.leader() != from || purge > NUMBER_MAX || !items.iter().all(is_valid) {
             self.discarded.count_rejected();
             return;
         }
@@ -204,7 +211,7 @@ impl EventualStore {
         indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(from) {
+        if self.leader() != from {
             self.discarded.count_rejected();
         } else if purge == self.purges.entered {
             self.drop_candidates(indices, cx);
@@ -229,7 +236,7 @@ impl EventualStore {
             self.persist_purges(tombstones.keys().cloned().collect(), cx);
 
             // The leader takes tombstones back, so that it purges again what a member has kept.
-            if self.leader() != Some(self.config.id()) {
+            if !self.is_leader() {
                 self.dropped_tombstones = Some(DroppedTombstones::new(tombstones, cx.now()));
             }
         }
@@ -239,7 +246,7 @@ impl EventualStore {
     pub(super) fn is_purged_copy(&self, from: NodeId, purge: u64, item: &KeyVersions) -> bool {
         self.dropped_tombstones.as_ref().is_some_and(|dropped| dropped.contains(item))
             && purge == self.purges.dropped
-            && self.leader() != Some(from)
+            && self.leader() != from
             && self.table.get(&item.key).is_none()
     }
 }

@@ -57,13 +57,15 @@
 //!
 //! A session token keeps the contexts of the [`Config::session_contexts_max`] most recently used
 //! keys, or fewer if the contexts are large, for example for maps with thousands of counters.
-//! **Without a context for its key, an update cancels whatever its node holds**: a remove may then
-//! cancel an insert that the client has not seen. Without a session, it may also miss an insert
-//! that the client has seen at another node. So read a key in the session before you remove from
-//! it; [`Session::has_context`] shows whether that is needed.
+//! Without the context of its key, an update or delete that would cancel something is rejected with
+//! [`Refusal::NoContext`]. Read the key in the session, show or merge what has changed, and retry.
+//! Inserts, additions and writes of absent keys need no context.
 //!
-//! With or without a context, a remove cancels everything that its session has read. To preserve
-//! this, merging two tokens drops a context if the other token may have evicted a newer context for
+//! A request without a session is unconditional: it cancels whatever its node holds. That may
+//! include an insert that the client has not seen, and miss one that it has seen at another node.
+//!
+//! In a session, a remove cancels everything that the session has read. To preserve this, merging
+//! two tokens drops a context if the other token may have evicted a newer context for
 //! the same key. A token lists its last 32 evictions, in about 500 bytes. If it has evicted more
 //! than that since the two tokens diverged, any context that only one token holds may be dropped.
 //!

@@ -24,7 +24,7 @@ pub enum ReadFanout {
 /// | setting | default | when to change it |
 /// |---|---|---|
 /// | `read_fanout` | all | Reads should cost only R messages, at higher latency. |
-/// | `read_repair` | off | Reads should repair replicas after a partition. |
+/// | `read_repair` | on | Staleness is measured against a model without repair. |
 /// | `wall_clock` | on | There is no usable wall clock, and each key is written by one node. |
 /// | `request_timeout` | 10 s | Writes should be retransmitted through longer partitions. |
 ///
@@ -61,7 +61,7 @@ enum QuorumRule {
 
 impl OneRound {
     const fn of(rule: QuorumRule) -> Self {
-        Self { rule, fanout: ReadFanout::All, read_repair: false, wall_clock: true }
+        Self { rule, fanout: ReadFanout::All, read_repair: true, wall_clock: true }
     }
 }
 

@@ -6,6 +6,7 @@ use core::ops::Bound;
 use transport::{Bytes, weakness};
 
 use super::{Timestamp, Version};
+use crate::purge::Backlog;
 
 /// The approximate size of a record or a register besides key and value: tags, lengths and the
 /// timestamp.
@@ -120,6 +121,14 @@ impl Versions {
     ) -> impl Iterator<Item = (&Bytes, Timestamp)> {
         let keys = self.deleted.range::<Bytes, _>((after(last), Bound::Unbounded));
         keys.map(|key| (key, self.timestamp(key)))
+    }
+
+    pub(crate) fn backlog(&self) -> Backlog {
+        Backlog {
+            tombstones: self.deleted.len(),
+            keys: self.registers.len(),
+            keys_max: self.keys_max,
+        }
     }
 
     /// Whether the key is deleted, with this timestamp.

@@ -5,6 +5,7 @@ use core::time::Duration;
 use quorum::QuorumSystem;
 use transport::{NodeId, weakness};
 
+use crate::purge;
 use crate::registers::{self, ConfigError, Members, positive_ns};
 
 /// The validated configuration of one node: the [common settings](registers::Config), plus the
@@ -14,7 +15,7 @@ use crate::registers::{self, ConfigError, Members, positive_ns};
 /// |---|---|---|
 /// | `always_write_back` | off | Every read should have two phases, as in the paper. |
 /// | `replaces_lost_disk` | off | This node has lost its storage. |
-/// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
+/// | `purge_interval` | 10 s | Tombstones should go sooner, or in fewer batches. |
 ///
 /// ```
 /// use stores::quorum::QuorumSystem;
@@ -32,7 +33,7 @@ pub type Config = registers::Config<Intersecting>;
 pub struct Intersecting {
     system: QuorumSystem<NodeId>,
     pub(super) always_write_back: bool,
-    pub(super) purge_interval_ns: Option<u64>,
+    pub(super) purge_interval_ns: u64,
     pub(super) replaces_lost_disk: bool,
 }
 
@@ -48,7 +49,7 @@ impl Config {
         let quorums = Intersecting {
             system: quorums,
             always_write_back: false,
-            purge_interval_ns: None,
+            purge_interval_ns: purge::INTERVAL_NS,
             replaces_lost_disk: false,
         };
         Self::with(id, members, quorums)
@@ -61,15 +62,14 @@ impl Config {
         self
     }
 
-    /// Enables garbage collection of tombstones at this interval. A tombstone is purged after every
-    /// member has stored it, so none is purged while a member is down. By default tombstones are
-    /// kept forever.
+    /// Sets the interval of the garbage collection of tombstones. A tombstone is purged after every
+    /// member has stored it, so none is purged while a member is down.
     ///
     /// # Errors
     ///
     /// The interval is zero.
     pub fn purge_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
-        self.quorums.purge_interval_ns = Some(positive_ns(interval, "purge_interval")?);
+        self.quorums.purge_interval_ns = positive_ns(interval, "purge_interval")?;
         Ok(self)
     }
 

@@ -60,16 +60,29 @@ impl Store {
         }
     }
 
-    pub(super) fn leader(&self) -> Option<NodeId> {
-        let leader = self.config.members().first().copied();
-        leader.filter(|_| self.config.quorums.purge_interval_ns.is_some())
+    /// The member that leads purges.
+    pub(super) fn leader(&self) -> NodeId {
+        self.config.members()[0]
+    }
+
+    fn is_leader(&self) -> bool {
+        self.leader() == self.config.id()
+    }
+
+    /// Keeps the timer running while this member holds tombstones.
+    pub(super) fn watch_tombstones(&mut self, cx: &Context<'_, Self>) {
+        let backlog = self.replica.versions.backlog();
+        let interval_ns = self.config.quorums.purge_interval_ns;
+        self.purge.watch(backlog, self.is_leader(), cx.now(), interval_ns);
+        if backlog.tombstones == 0 {
+            self.repair.end_sweep();
+        }
     }
 
     /// Sets the time of the leader's next purge, or of another member's next write-backs.
     pub(super) fn schedule_purge(&mut self, intervals: u64, cx: &Context<'_, Self>) {
         let interval_ns = self.config.quorums.purge_interval_ns;
-        let due = |interval_ns: u64| cx.now().plus_nanos(interval_ns.saturating_mul(intervals));
-        self.purge.due = interval_ns.map(due);
+        self.purge.due = Some(cx.now().plus_nanos(interval_ns.saturating_mul(intervals)));
     }
 
     pub(super) fn purge_if_due(&mut self, cx: &mut Context<'_, Self>) {
@@ -78,8 +91,8 @@ impl Store {
         }
 
         self.repair.sent_bytes = 0;
-        if let Some(leader) = self.leader().filter(|&leader| leader != self.config.id()) {
-            return self.write_back_overdue(leader, cx);
+        if !self.is_leader() {
+            return self.write_back_overdue(self.leader(), cx);
         }
 
         // A purge is still in progress, so retransmit its request with backoff.
@@ -144,7 +157,7 @@ impl Store {
         items: Vec<Deleted>,
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(from) || purge > NUMBER_MAX {
+        if self.leader() != from || purge > NUMBER_MAX {
             return self.ignore();
         }
 
@@ -179,7 +192,7 @@ impl Store {
         cx: &mut Context<'_, Self>,
     ) {
         let entered = self.replica.purges.entered;
-        if self.leader() != Some(self.config.id()) || purge > NUMBER_MAX || !indices.is_sorted() {
+        if !self.is_leader() || purge > NUMBER_MAX || !indices.is_sorted() {
             self.ignore();
         } else if purge > entered {
             // This node led later purges before it lost its disk.
@@ -198,7 +211,7 @@ impl Store {
         purge: u64,
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(self.config.id()) {
+        if !self.is_leader() {
             self.ignore();
         } else if !self.purge.is_leading() {
             // If the outcome is forgotten, the member drops nothing.
@@ -238,7 +251,7 @@ impl Store {
         indices: &[u32],
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader() != Some(from) {
+        if self.leader() != from {
             self.ignore();
         } else if purge == self.replica.purges.entered {
             self.drop_candidates(indices, cx);

@@ -58,6 +58,17 @@ pub(super) struct Repair {
     pub(super) sent_bytes: usize,
 }
 
+impl Repair {
+    /// Forgets the sweep and the backoff, because no tombstone is left.
+    pub(super) fn end_sweep(&mut self) {
+        self.sweep = Vec::new();
+        self.sample = None;
+        self.wait_intervals = 0;
+        self.is_probing = false;
+        self.sent_bytes = 0;
+    }
+}
+
 impl Store {
     /// Handles a member's timer: sends the next batch of overdue tombstones, or a probe.
     pub(super) fn write_back_overdue(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
@@ -86,7 +97,7 @@ impl Store {
         cx: &mut Context<'_, Self>,
     ) {
         let is_settled = self.repair.sent_at.is_some_and(|at| probe.follows(at, cx.now()));
-        if self.leader() == Some(from) && is_settled {
+        if self.leader() == from && is_settled {
             self.repair.sent_at = None;
             if self.repair.is_probing {
                 self.write_back_batch(from, cx);
@@ -181,10 +192,6 @@ impl Store {
         (key, version): (&Bytes, &Version),
         cx: &mut Context<'_, Self>,
     ) {
-        if self.leader().is_none() {
-            return self.ignore();
-        }
-
         let is_accepted =
             self.on_update(from, purge, (key, version), Capacity::Values, cx).is_some();
         if is_accepted && version.value.is_none() {

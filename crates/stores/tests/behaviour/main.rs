@@ -13,6 +13,8 @@ mod messages;
 mod partial;
 mod registers;
 #[cfg(feature = "codec")]
+mod short_lived;
+#[cfg(feature = "codec")]
 mod slow_links;
 mod stored;
 mod strong;

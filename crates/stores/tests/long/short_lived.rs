@@ -1,4 +1,4 @@
-//! Short-lived keys: with purges, memory does not grow with the number of keys written and deleted.
+//! Short-lived keys: memory does not grow with the number of keys written and deleted.
 //!
 //! The long runs print the resident memory. `cargo test --release -p stores --all-features --test
 //! long -- --ignored --nocapture ten_million`
@@ -122,6 +122,27 @@ fn eventual(keys: u64) {
 #[test]
 fn strong_store_memory_stays_bounded() {
     strong(20_000);
+}
+
+/// More keys than `keys_max`, at 100 per second and at 10,000.
+#[test]
+fn default_store_accepts_any_number_of_keys() {
+    for pause in [Duration::from_millis(5), Duration::from_micros(50)] {
+        let quorums = QuorumSystem::majority(NODES).unwrap();
+        let config = |id| strong::Config::new(id, quorums.clone()).unwrap();
+        let mut cluster = Cluster::<strong::Store>::new(NODES, config).start().unwrap();
+
+        for number in 0..70_000 {
+            for value in [Some("x".into()), None] {
+                let write =
+                    strong::Request::Write { id: RequestId(number), key: key(number), value };
+                cluster.request(NODES[1], write).unwrap();
+                cluster.run(pause).unwrap();
+                let events = cluster.take_events(NODES[1]);
+                assert!(matches!(events[..], [strong::Event::Written { .. }]), "{events:?}");
+            }
+        }
+    }
 }
 
 #[test]

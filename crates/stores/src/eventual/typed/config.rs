@@ -22,7 +22,7 @@ const BATCH_WRITES: usize = 16;
 /// | `wait_max` | 2 s | Clients should fail over sooner, or wait through longer partitions, or a value takes longer on its link. |
 /// | `waiting_max` | 1,024 | More requests wait for missing versions on one node. |
 /// | `session_keys_max` | 256 | Sessions should last longer while a member is down. A stored token counts towards `value_bytes_max`. Must be the same on all nodes. |
-/// | `session_contexts_max` | 64 | A session touches more keys between a read and the update that is based on it. |
+/// | `session_contexts_max` | 64 | A session touches more keys between a read and the update that is based on it, and should not have to read again. |
 ///
 /// ```
 /// use core::time::Duration;
@@ -78,10 +78,10 @@ impl Config {
     }
 
     /// Sets the number of recent keys for which a token keeps the [read
-    /// context](super#read-contexts).
+    /// context](super#read-contexts). It keeps at least one.
     #[must_use]
     pub const fn session_contexts_max(mut self, keys_max: usize) -> Self {
-        self.session_contexts_max = keys_max;
+        self.session_contexts_max = if keys_max == 0 { 1 } else { keys_max };
         self
     }
 

@@ -139,7 +139,7 @@ impl Merge for Contexts {
         }
 
         // With a stale context, a remove would miss updates that the session has read. Without one,
-        // it cancels all that its node holds, which includes them.
+        // it is rejected, and the client reads again.
         let mut stale = self.stale_relative_to(other);
         stale.append(&mut other.stale_relative_to(self));
 

@@ -155,4 +155,8 @@ pub enum Refusal {
     /// [`Crdt::apply`](crate::crdt::Crdt::apply) failed, or no greater timestamp exists.
     #[error("the update overflows a counter or the timestamp")]
     Overflow,
+    /// The update or delete would cancel something, and the token lacks the key's [read
+    /// context](super#read-contexts). Read the key in the session, and retry with the new token.
+    #[error("the session has not read this key recently: read it, and retry")]
+    NoContext,
 }

@@ -83,8 +83,8 @@ impl Session {
         self.versions.keys()
     }
 
-    /// Whether the token has the [read context](super#read-contexts) of a key, so that an update
-    /// cancels only what the session has read.
+    /// Whether the token has the [read context](super#read-contexts) of a key. Otherwise an update
+    /// that would cancel something is rejected with [`NoContext`](super::Refusal::NoContext).
     #[must_use]
     pub fn has_context(&self, key: &[u8]) -> bool {
         self.contexts.get(key).is_some()

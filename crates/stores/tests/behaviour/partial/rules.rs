@@ -5,7 +5,8 @@ use std::time::Duration;
 use stores::partial::{
     Answer, Config, ConfigError, Event, Message, ReadFanout, Refusal, Request, Store,
 };
-use transport::{Input, NodeId, Recover};
+use transport::cluster::Cluster;
+use transport::{Input, NodeId, Recover, RequestId};
 
 use super::harness::{TestCluster, is_write, value};
 
@@ -429,4 +430,26 @@ fn duplicate_responses_count_once() {
     cluster.settle();
     assert!(cluster.is_written(write));
     assert_eq!(cluster.read_result(read).value, None);
+}
+
+#[test]
+fn default_reads_repair_after_long_outage() {
+    let nodes @ [one, _, three] = [1, 2, 3].map(NodeId);
+    let config = |id| Config::new(id, nodes, 1, 2).unwrap();
+    let mut cluster = Cluster::<Store>::new(nodes, config).start().unwrap();
+    let id = RequestId(1);
+
+    for value in [Some("old".into()), Some("new".into()), None] {
+        cluster.crash(three, 0).unwrap();
+        cluster.request(one, Request::Write { id, key: "x".into(), value: value.clone() }).unwrap();
+        cluster.run(Duration::from_secs(15)).unwrap();
+        cluster.restart(three).unwrap();
+
+        for _ in 0..2 {
+            cluster.request(three, Request::Read { id, key: "x".into() }).unwrap();
+            cluster.run(Duration::from_secs(1)).unwrap();
+        }
+        let Some(Event::Read { version, .. }) = cluster.events(three).last() else { panic!() };
+        assert_eq!(version.value, value);
+    }
 }

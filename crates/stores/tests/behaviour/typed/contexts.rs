@@ -3,9 +3,12 @@
 //! <https://github.com/basho/riak/issues/354>
 
 use std::collections::BTreeMap;
+use std::slice;
 
-use stores::crdt::{Counter, MapUpdate, Merge, MvRegister, OrMap, OrSet, SetUpdate};
-use stores::eventual::typed::{Config, Request, Session};
+use stores::crdt::{
+    Counter, DeltaSet, LwwRegister, MapUpdate, Merge, MvRegister, OrMap, OrSet, SetUpdate,
+};
+use stores::eventual::typed::{Config, Refusal, Request, Session};
 
 use super::harness::{ID, Storable, TestCluster};
 
@@ -159,11 +162,98 @@ fn token_keeps_most_recent_contexts() {
         cluster.run(0, Request::get(ID, key), &mut session);
     }
     assert_eq!([b"x", b"y", b"z"].map(|key| session.has_context(key)), [true, false, true]);
+}
 
-    // Without a context, a write replaces whatever its node holds.
-    cluster.update(0, "y", 1);
-    let returned = cluster.run(0, Request::update(ID, "y", 2), &mut session);
-    assert_eq!(returned.unwrap().to_string(), "{2}");
+/// Alice lists the documents and edits the first, which Bob has edited meanwhile.
+#[test]
+fn evicted_context_overwrites_no_unread_edit() {
+    for documents in [60, 100] {
+        let mut cluster = TestCluster::<MvRegister<u8>>::new();
+        let mut alice = Session::new();
+        for number in 0..documents {
+            cluster.update(0, &number.to_string(), 1);
+            cluster.run(0, Request::get(ID, number.to_string()), &mut alice);
+        }
+        cluster.update(0, "0", 2);
+
+        let edit = Request::update(ID, "0", 3).in_session(alice);
+        let refusal = cluster.send(0, edit).unwrap().err();
+        assert_eq!(refusal, (documents > 64).then_some(Refusal::NoContext));
+        let kept = if documents > 64 { "{2}" } else { "{2, 3}" };
+        assert_eq!(cluster.converged("0").unwrap().to_string(), kept);
+    }
+}
+
+/// Whether a new session must read before `request`, after these updates of the key `x` at two nodes.
+fn needs_context<T: Storable>(updates: &[T::Update], request: Request<T::Update>) -> bool
+where
+    T::Update: Clone,
+{
+    let mut cluster = TestCluster::<T>::new();
+    for (node, update) in [0, 1].into_iter().flat_map(|it| updates.iter().map(move |u| (it, u))) {
+        cluster.update(node, "x", update.clone());
+        cluster.0.settle().unwrap();
+    }
+
+    let before = cluster.store(0).store().versions(b"x").cloned();
+    let Err(refusal) = cluster.send(0, request.clone().in_session(Session::new())).unwrap() else {
+        return false;
+    };
+    assert_eq!(refusal, Refusal::NoContext);
+    assert_eq!(cluster.store(0).store().versions(b"x"), before.as_ref());
+    cluster.run_after_read(0, request, &mut Session::new());
+    true
+}
+
+fn update<U>(update: U) -> Request<U> {
+    Request::update(ID, "x", update)
+}
+
+#[test]
+fn only_cancelling_updates_need_context() {
+    use SetUpdate::{Clear, Insert, Remove};
+
+    let set = |request| needs_context::<OrSet<u8>>(&[Insert(1)], request);
+    assert_eq!([Insert(1), Insert(2), Remove(2)].map(update).map(set), [false; 3]);
+    assert_eq!([update(Remove(1)), update(Clear), Request::delete(ID, "x")].map(set), [true; 3]);
+
+    assert!(needs_context::<MvRegister<u8>>(&[1], update(2)));
+    assert!(!needs_context::<MvRegister<u8>>(&[], update(2)));
+    assert!(!needs_context::<MvRegister<u8>>(&[], Request::delete(ID, "x")));
+    assert!(!needs_context::<LwwRegister<u8>>(&[1], update(2)));
+    assert!(!needs_context::<Counter>(&[1], Request::delete(ID, "x")));
+
+    let mixed = |it| needs_context::<Mixed>(&[in_set(1, Insert(1))], update(it));
+    assert_eq!(
+        [(None, Some(1)), in_set(2, Clear), in_set(1, Clear)].map(mixed),
+        [false, false, true]
+    );
+}
+
+#[test]
+fn only_cancelling_map_updates_need_context() {
+    use MapUpdate::{Clear, Remove, Update};
+
+    let counters = |it| needs_context::<OrMap<u8, Counter>>(&[Update(1, 5)], update(it));
+    assert_eq!([Update(1, 1), Update(2, 1), Remove(2)].map(counters), [false; 3]);
+    assert_eq!([Remove(1), Clear].map(counters), [true; 2]);
+
+    let insert = Update(1, SetUpdate::Insert(1));
+    let sets = |it| needs_context::<OrMap<u8, DeltaSet<u8>>>(slice::from_ref(&insert), update(it));
+    assert_eq!([insert.clone(), Update(1, SetUpdate::Remove(1))].map(sets), [false, true]);
+
+    let registers = |it| needs_context::<OrMap<u8, MvRegister<u8>>>(&[Update(1, 5)], update(it));
+    assert_eq!([Update(2, 6), Update(1, 6)].map(registers), [false, true]);
+    assert!(!needs_context::<OrMap<u8, LwwRegister<u8>>>(&[Update(1, 5)], update(Update(1, 6))));
+}
+
+#[test]
+fn token_keeps_at_least_one_context() {
+    let mut cluster =
+        TestCluster::<MvRegister<u8>>::with(|it| Config::from(it).session_contexts_max(0));
+    cluster.update(0, "x", 1);
+    let written = cluster.run_after_read(0, update(2), &mut Session::new());
+    assert_eq!(written.unwrap().to_string(), "{2}");
 }
 
 #[test]

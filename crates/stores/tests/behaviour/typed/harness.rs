@@ -26,9 +26,8 @@ impl<T: Storable> TestCluster<T> {
         Self::with(Config::from)
     }
 
-    /// Purges run every 10 s.
     pub(super) fn with(config: impl Fn(eventual::Config) -> Config) -> Self {
-        let store = |id| eventual::Config::new(id, NODES)?.purge_interval(Duration::from_secs(10));
+        let store = |id| eventual::Config::new(id, NODES);
         Self(Cluster::new(NODES, |id| config(store(id).unwrap())).start().unwrap())
     }
 
@@ -60,6 +59,22 @@ impl<T: Storable> TestCluster<T> {
         let (value, next) = outcome.expect("the request must not wait").unwrap();
         *session = next.unwrap();
         value
+    }
+
+    /// Like [`run`](Self::run), for a request that is rejected until the session has read its key.
+    pub(super) fn run_after_read(
+        &mut self,
+        node: u32,
+        request: Request<T::Update>,
+        session: &mut Session,
+    ) -> Option<T>
+    where
+        T::Update: Clone,
+    {
+        let outcome = self.send(node, request.clone().in_session(session.clone()));
+        assert_eq!(outcome.expect("the request must not wait").err(), Some(Refusal::NoContext));
+        self.run(node, Request::get(ID, request.key.clone()), session);
+        self.run(node, request, session)
     }
 
     pub(super) fn update(&mut self, node: u32, key: &str, update: T::Update) {

@@ -52,7 +52,8 @@ fn merge_drops_context_superseded_by_eviction() {
         let mut merged = through_json(&first);
         merged.merge(&second);
         assert!(!merged.has_context(b"0"));
-        let rest = cluster.run(0, Request::update(ID, "0", SetUpdate::Remove(2)), &mut merged);
+        let rest =
+            cluster.run_after_read(0, Request::update(ID, "0", SetUpdate::Remove(2)), &mut merged);
         assert_eq!(rest.unwrap().to_string(), "{1}");
     }
 }
@@ -120,8 +121,11 @@ fn clear_covers_reads_of_merged_sessions() {
             let key = random.choose(6) as u32;
             let is_clear = random.choose(3) == 0;
             let update = if is_clear { SetUpdate::Clear } else { SetUpdate::Insert(element) };
-            let set =
-                cluster.run(0, Request::update(ID, key.to_string(), update), session).unwrap();
+            let key = key.to_string();
+            if is_clear && !session.has_context(key.as_bytes()) {
+                cluster.run(0, Request::get(ID, key.clone()), session);
+            }
+            let set = cluster.run(0, Request::update(ID, key, update), session).unwrap();
             assert!(!is_clear || set.iter().all(|it| !read.contains(it)), "seed {seed}");
             read.extend(set.iter());
         }
@@ -188,7 +192,8 @@ fn remove_covers_reads_of_version_0_token() {
             cluster.run(0, insert(1, 1), &mut early);
         }
         merged.merge(&through_json(&early));
-        let rest = cluster.run(1, Request::update(ID, "0", SetUpdate::Remove(1)), &mut merged);
+        let rest =
+            cluster.run_after_read(1, Request::update(ID, "0", SetUpdate::Remove(1)), &mut merged);
         assert_eq!(rest.unwrap().to_string(), "{2}");
     }
 }

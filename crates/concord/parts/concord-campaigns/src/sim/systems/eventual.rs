@@ -50,7 +50,7 @@ pub(crate) struct Limits {
     page_bytes_max: usize,
     requests_max: usize,
     checkpoint_changes: usize,
-    /// Zero disables the purging of tombstones. Absent in older replay files.
+    /// Zero keeps the default, which is too long for a run to wait for. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
     /// If set, checkpoints depend on sizes, as by default, and `checkpoint_changes` is ignored.

@@ -42,7 +42,7 @@ pub(crate) struct Limits {
     checkpoint_bytes_min: usize,
     always_write_back: bool,
     quorums: Quorums,
-    /// Zero disables the purging of tombstones. Absent in older replay files.
+    /// Zero keeps the default, which is too long for a run to wait for. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -63,7 +63,7 @@ impl Limits {
     /// The only node to which `keys_max` applies, in some runs of three nodes. The others have room
     /// for all keys, as during a rolling change of the limit, so only this one overflows.
     ///
-    /// Progress must not depend on it: the others are a quorum, and no purge waits for it.
+    /// Progress must not depend on it: the others are a quorum, and no purge is expected.
     fn undersized_node(&self, nodes: usize) -> Option<NodeId> {
         let is_dispensable =
             matches!(self.quorums, Quorums::Majority) && self.purge_interval_ms == 0;

@@ -79,7 +79,7 @@ impl PartialSubject {
         serves: impl Fn(Side) -> bool + Send + Sync + 'static,
     ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<partial::Store, Box<dyn std::error::Error>> {
-            let config = config(id)?.request_timeout(QUORUM_TIMEOUT)?;
+            let config = config(id)?.request_timeout(QUORUM_TIMEOUT)?.read_repair(false);
             Ok(partial::Store::recover(&config, Vec::new())?)
         };
         Ok(Self {

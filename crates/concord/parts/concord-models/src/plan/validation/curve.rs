@@ -267,14 +267,14 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
         ReadFanout::Quorum => partial::ReadFanout::Quorum,
     };
 
-    // Disable retransmissions and checkpoints.
+    // Disable retransmissions, read repair and checkpoints.
     let never = Duration::from_secs(86_400);
     let config = |id| -> Result<Config, partial::ConfigError> {
         let config = Config::new(id, nodes.clone(), read, write)?;
         let config = config.resend_after(never)?.request_timeout(never)?;
         let keys_max = usize::try_from(experiment.trials).unwrap_or(usize::MAX);
         let config = config.keys_max(keys_max)?.read_fanout(read_fanout);
-        Ok(config.checkpoint_bytes_min(u64::MAX))
+        Ok(config.read_repair(false).checkpoint_bytes_min(u64::MAX))
     };
     let configs: Result<Vec<Config>, _> = nodes.clone().map(config).collect();
 

@@ -95,7 +95,7 @@ fn build_partial(
     members: impl Iterator<Item = NodeId>,
     config: impl Fn(NodeId) -> Result<partial::Config, partial::ConfigError>,
 ) -> Result<Registers<partial::Store>, TestbedError> {
-    let configs = members.map(|id| config(id)?.request_timeout(QUORUM_TIMEOUT));
+    let configs = members.map(|id| config(id)?.read_repair(false).request_timeout(QUORUM_TIMEOUT));
     let configs = configs.collect::<Result<_, _>>();
     configs.map(Registers).map_err(TestbedError::new)
 }

@@ -2,8 +2,7 @@
 //! and which it must not.
 //!
 //! Each addition has a unique number. An operation may add one number, and may *cancel* (remove or
-//! overwrite) additions that its client has read. A *blind* operation, which has no read context,
-//! may also cancel any addition that exists before it completes.
+//! overwrite) additions that its client has read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +13,6 @@ pub(super) type Numbers = BTreeSet<u64>;
 pub(super) struct Effect {
     pub(super) adds: Option<u64>,
     pub(super) cancels: Numbers,
-    /// Whether it is a cancelling operation without a read context.
-    pub(super) is_blind: bool,
 }
 
 /// How an operation ended.
@@ -45,9 +42,6 @@ pub(super) struct Ledger {
     failed: Numbers,
     /// For each number, how many operations that have not failed would cancel it.
     cancellers: BTreeMap<u64, usize>,
-    blind_pending: usize,
-    /// A blind operation may have cancelled the numbers below this.
-    blind_below: u64,
     /// The required contents of the replicas when they have converged.
     global: View,
 }
@@ -55,21 +49,17 @@ pub(super) struct Ledger {
 impl Ledger {
     pub(super) fn begin(&mut self, effect: &Effect) {
         self.next += u64::from(effect.adds.is_some());
-        self.blind_pending += usize::from(effect.is_blind);
         for &number in &effect.cancels {
             *self.cancellers.entry(number).or_default() += 1;
         }
     }
 
     pub(super) fn end(&mut self, effect: &Effect, end: End) {
-        self.blind_pending -= usize::from(effect.is_blind);
         if end == End::Failed {
             self.failed.extend(effect.adds);
             for number in &effect.cancels {
                 self.cancellers.entry(*number).and_modify(|count| *count -= 1);
             }
-        } else if effect.is_blind {
-            self.blind_below = self.next;
         }
     }
 
@@ -125,9 +115,7 @@ impl Ledger {
     }
 
     fn may_be_cancelled(&self, number: u64) -> bool {
-        self.blind_pending > 0
-            || number < self.blind_below
-            || self.cancellers.get(&number).is_some_and(|count| *count > 0)
+        self.cancellers.get(&number).is_some_and(|count| *count > 0)
     }
 }
 
@@ -136,7 +124,7 @@ mod tests {
     use super::*;
 
     /// The verdict on a final value, after 0 and 1 were added, and a client that read 0 removed it.
-    fn verdict(is_blind: bool, end: End, actual: &[u64]) -> Result<(), String> {
+    fn verdict(end: End, actual: &[u64]) -> Result<(), String> {
         let mut ledger = Ledger::default();
         for number in 0..2 {
             let add = Effect { adds: Some(number), ..Effect::default() };
@@ -145,7 +133,7 @@ mod tests {
             ledger.respond(&mut View::default(), &add, Numbers::from([number]))?;
         }
 
-        let remove = Effect { adds: None, cancels: Numbers::from([0]), is_blind };
+        let remove = Effect { adds: None, cancels: Numbers::from([0]) };
         ledger.begin(&remove);
         ledger.end(&remove, end);
         if end == End::Executed {
@@ -156,13 +144,12 @@ mod tests {
 
     #[test]
     fn check_final_enforces_observed_removal() {
-        let accepted = |is_blind, end| -> Vec<&[u64]> {
+        let accepted = |end| -> Vec<&[u64]> {
             let values: [&[u64]; 5] = [&[], &[0], &[1], &[0, 1], &[1, 2]];
-            values.into_iter().filter(|actual| verdict(is_blind, end, actual).is_ok()).collect()
+            values.into_iter().filter(|actual| verdict(end, actual).is_ok()).collect()
         };
-        assert_eq!(accepted(false, End::Executed), [&[1]]);
-        assert_eq!(accepted(false, End::Failed), [&[0, 1]]);
-        assert_eq!(accepted(false, End::Unknown), [&[1][..], &[0, 1]]);
-        assert_eq!(accepted(true, End::Executed), [&[][..], &[1]]);
+        assert_eq!(accepted(End::Executed), [&[1]]);
+        assert_eq!(accepted(End::Failed), [&[0, 1]]);
+        assert_eq!(accepted(End::Unknown), [&[1][..], &[0, 1]]);
     }
 }

@@ -165,9 +165,8 @@ impl Editors {
     /// Begins an operation, and enters its effect in the ledger.
     fn edit(&mut self, client: usize, key: &'static str, action: Action<Update>) -> Edit {
         let editor = &mut self.clients[client];
-        let is_blind = !editor.session.has_context(key.as_bytes());
         let read = &editor.keys.entry(key).or_default().read;
-        let cancelling = |cancels: Numbers| Effect { adds: None, cancels, is_blind };
+        let cancelling = |cancels: Numbers| Effect { adds: None, cancels };
 
         let effect = match action {
             Action::Update(Update::Add(Part::Register, number)) => {
@@ -249,8 +248,7 @@ impl Dialogue for Editors {
         let part = self.part;
         let next = self.ledgers.entry(key).or_default().next;
 
-        // An operation without a read context weakens the check, so a client that has none mostly
-        // reads.
+        // Without a read context most operations are rejected, so such a client mostly reads.
         let kind = if has_context || cx.choose(8) == 7 { kind } else { 0 };
         let action = match kind {
             0 | 1 => Action::Get,
@@ -289,6 +287,12 @@ impl Dialogue for Editors {
             Event::Refused { refusal: Refusal::Behind { .. }, .. } => {
                 self.situations.add("node behind a session", 1);
                 return Ok(Answer::Refused(None));
+            }
+            Event::Refused { refusal: Refusal::NoContext, .. }
+                if !self.clients[client].session.has_context(edit.key.as_bytes()) =>
+            {
+                self.situations.add("read context missing", 1);
+                return Ok(Answer::Hopeless);
             }
             Event::Refused { refusal: Refusal::Store(ValueTooLong { bytes_max }), .. }
                 if bytes_max < CRDT_BYTES_MAX =>
