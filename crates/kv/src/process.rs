@@ -221,4 +221,8 @@ impl Recover for Kv {
         Replica::recover_from(&replica.snapshots(snapshots.entries, snapshots.bytes), records)
             .map(Self)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.weight_bytes()
+    }
 }

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use transport::environment::EncodingError;
+use transport::groups::Identified;
 use transport::{FinalEvent, NodeId, RequestId};
 
 use crate::parts::Entries;
@@ -217,6 +218,12 @@ pub enum Event<T> {
         /// The request ID.
         id: RequestId,
     },
+}
+
+impl<T> Identified for Request<T> {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id())
+    }
 }
 
 impl<T> FinalEvent for Event<T> {

@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 
 use raft_core::{Index, Members, Term};
+use transport::groups::Identified;
 use transport::{FinalEvent, NodeId, RequestId, RequestOutcome};
 
 use crate::Machine;
@@ -97,6 +98,12 @@ impl<Q, R> Event<Q, R> {
             Self::Unknown { .. } => Some(RequestOutcome::Unknown),
             Self::Leader { .. } | Self::Members { .. } => None,
         }
+    }
+}
+
+impl<Q> Identified for Request<Q> {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id)
     }
 }
 

@@ -418,6 +418,10 @@ impl Recover for Server {
             is_halted: false,
         })
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.weight_bytes()
+    }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 use alloc::vec::Vec;
 use core::convert::Infallible;
 
+use transport::groups::Identified;
 use transport::{Context, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 
 use crate::GlobalSnapshot;
@@ -61,6 +62,12 @@ pub enum BankEvent {
         /// The balance.
         balance: u64,
     },
+}
+
+impl Identified for Transfer {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id)
+    }
 }
 
 impl FinalEvent for BankEvent {

@@ -626,6 +626,10 @@ where
     ) -> Result<Self, Self::Error> {
         Self::rebuild(config, records, Order::CheckpointFirst)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.record.as_ref().map_or(0, P::record_weight_bytes)
+    }
 }
 
 impl<P: Recover<Message: Clone>, W: Weigh<P::Message>> Fifo<P, W> {

@@ -161,6 +161,10 @@ impl<P: Recover<Message: Clone>> Recover for Journaled<P> {
     ) -> Result<Self, Self::Error> {
         P::recover_from(config, records).map(Self::new)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        P::record_weight_bytes(record)
+    }
 }
 
 impl<P: Process + fmt::Debug> fmt::Debug for Journaled<P> {

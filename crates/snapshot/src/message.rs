@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use thiserror::Error;
+use transport::groups::Identified;
 use transport::{FinalEvent, NodeId, RequestId};
 
 use crate::{GlobalSnapshot, SnapshotId};
@@ -116,6 +117,15 @@ pub enum SnapshotEvent<E, S, M> {
         /// The reason.
         reason: AbortReason,
     },
+}
+
+impl<Q: Identified> Identified for SnapshotRequest<Q> {
+    fn request_id(&self) -> Option<RequestId> {
+        match self {
+            Self::Process(request) => request.request_id(),
+            Self::Take { id } => Some(*id),
+        }
+    }
 }
 
 impl<E: FinalEvent, S, M> FinalEvent for SnapshotEvent<E, S, M> {

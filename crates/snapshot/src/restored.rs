@@ -314,6 +314,10 @@ where
         let order = if is_ordered { Order::CheckpointFirst } else { Order::Any };
         Self::rebuild(config, head, &mut records, order)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.record.as_ref().map_or(0, P::record_weight_bytes)
+    }
 }
 
 impl<P: Recover<Message: Clone, Record: Clone>> Restored<P> {

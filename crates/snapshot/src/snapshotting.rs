@@ -666,6 +666,10 @@ where
     ) -> Result<Self, Self::Error> {
         Self::rebuild(config, records, Order::CheckpointFirst)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.record.as_ref().map_or(0, P::record_weight_bytes)
+    }
 }
 
 impl<P: Recover<Message: Clone>, R: Recorder<P, State: Clone>> Snapshotting<P, R> {

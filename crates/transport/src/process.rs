@@ -298,6 +298,21 @@ pub trait Recover: Process {
         Self::recover(config, records.collect())
     }
 
+    /// The approximate encoded size of a record in bytes, by which [`Groups`](crate::groups::Groups)
+    /// bounds its shared log. A wrapper forwards the call.
+    ///
+    /// The default is the inline size. If the records own heap data, the process must define this
+    /// method to run in a group: see the [example](crate::groups#record-sizes).
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        const {
+            assert!(
+                !core::mem::needs_drop::<Self::Record>(),
+                "the records of this process may own heap data: define `Recover::record_weight_bytes`"
+            );
+        }
+        size_of_val(record)
+    }
+
     /// Rebuilds the process and creates its outbox, whose tokens continue after those of `records`.
     ///
     /// Pass the outbox's [`last_token`](Effects::last_token) to

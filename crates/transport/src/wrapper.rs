@@ -11,6 +11,7 @@
 //! | steps, and the encoding check of records | [`Context::nested_sharing`], or [`Context::nested_wrapping`] with a [`Verifier`] |
 //! | the exact size check of messages | [`Context::with_size_check`] with a [`MessageLimit`] |
 //! | a shutdown, if the events differ | [`shut_down`] |
+//! | the size of a record | its own [`Recover::record_weight_bytes`](crate::Recover::record_weight_bytes) |
 //! | a streamed log | its own [`Recover::recover_from`](crate::Recover::recover_from) |
 
 use core::fmt;

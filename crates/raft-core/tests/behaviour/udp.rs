@@ -270,13 +270,17 @@ fn paxos_enforces_size_limit_and_recovers() {
 
 #[test]
 fn oversized_or_undecodable_value_is_rejected() {
-    /// Its default weight ignores the text, and bincode cannot decode it if the text is empty.
+    /// Its weight ignores the text, and bincode cannot decode it if the text is empty.
     #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
     struct Note {
         #[serde(skip_serializing_if = "String::is_empty")]
         text: String,
     }
-    impl Value for Note {}
+    impl Value for Note {
+        fn weight_bytes(&self) -> usize {
+            1
+        }
+    }
 
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();

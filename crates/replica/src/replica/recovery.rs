@@ -150,6 +150,10 @@ impl<M: Machine + Clone, W: Wire<M>> Recover for Replica<M, W> {
     ) -> Result<Self, RecoverError> {
         Self::recover_owned(config.clone(), records)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        record.weight_bytes()
+    }
 }
 
 impl Persisted {

@@ -212,6 +212,10 @@ where
     ) -> Result<Self, Self::Error> {
         Self::rebuild(config, records, Order::CheckpointFirst)
     }
+
+    fn record_weight_bytes(record: &Self::Record) -> usize {
+        Restored::<P>::record_weight_bytes(&record.record)
+    }
 }
 
 impl<P: Recover<Message: Clone, Record: Clone>> CheckedRestore<P> {

@@ -115,6 +115,10 @@ impl Recover for Probe {
         probe.0.streamed.set(records.map(|stored| stored.record).collect());
         Ok(probe.clone())
     }
+
+    fn record_weight_bytes(_: &Self::Record) -> usize {
+        1_000
+    }
 }
 
 /// The items of the three traits that a wrapper could fail to forward.
@@ -179,6 +183,9 @@ fn forwarded<W: Recover>(
         "change_outcome",
         events.first().and_then(Management::<W>::change_outcome) == Some(Ok(ID)),
     );
+
+    let is_weighed = |stored: &Stored<W::Record>| W::record_weight_bytes(&stored.record) >= 1_000;
+    check("record_weight_bytes", log.iter().any(is_weighed));
 
     W::recover_from(&config, &mut log.into_iter()).unwrap();
     check("recover_from", probe.0.streamed.take() == [1, 2, 1, 2]);

@@ -1,5 +1,6 @@
 //! The client interface of the register stores: requests, events and rejections.
 
+use transport::groups::Identified;
 use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::{Timestamp, Version};
@@ -113,6 +114,12 @@ impl Event {
                 Self::Written { id, key, timestamp: version.timestamp }
             }
         }
+    }
+}
+
+impl Identified for Request {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id())
     }
 }
 

@@ -1,6 +1,7 @@
 //! The client interface of the CRDT store: requests, events and rejections.
 
 use serde::{Deserialize, Serialize};
+use transport::groups::Identified;
 use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::Session;
@@ -99,6 +100,12 @@ pub enum Event<T, U> {
     /// A warning of the underlying store: [`LimitsDiffer`](eventual::Event::LimitsDiffer) or
     /// [`DiskLost`](eventual::Event::DiskLost).
     Warning(eventual::Event),
+}
+
+impl<U> Identified for Request<U> {
+    fn request_id(&self) -> Option<RequestId> {
+        Some(self.id)
+    }
 }
 
 impl<T, U> FinalEvent for Event<T, U> {
