@@ -2,16 +2,16 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem::size_of_val;
+use core::mem::needs_drop;
 
 use transport::NodeId;
 
 /// A state machine command: the payload of a log entry.
 ///
 /// Raft needs only a command's *weight*, an upper bound on its encoded size, to limit messages and
-/// records. The default is `size_of_val`, so override it for a type that contains strings, bytes or
-/// lists. An environment that can measure records, such as the `runtime` crate, corrects an
-/// underestimate at the cost of smaller batches, unless a wrapper changes the record type.
+/// records. A type without heap data needs no method: it weighs its size in memory. An environment
+/// that can measure records, such as the `runtime` crate, corrects an underestimate at the cost of
+/// smaller batches, unless a wrapper changes the record type.
 ///
 /// ```
 /// use raft_core::Command;
@@ -21,7 +21,27 @@ use transport::NodeId;
 /// assert_eq!((String::from("x = 1").weight_bytes(), 7_i64.weight_bytes()), (5, 8));
 /// assert_eq!((7_u16.weight_bytes(), 7_usize.weight_bytes()), (2, 8)); // on every platform
 /// ```
-pub trait Command: Sized {
+///
+/// A type that owns strings, bytes or lists defines [`weight_bytes`](Self::weight_bytes):
+///
+/// ```
+/// struct Put(String);
+/// impl raft_core::Command for Put {
+///     fn weight_bytes(&self) -> usize {
+///         self.0.len()
+///     }
+/// }
+/// assert_eq!(raft_core::Command::weight_bytes(&Put("x = 1".into())), 5);
+/// ```
+///
+/// Without it, `cargo build` fails, although `cargo check` does not:
+///
+/// ```compile_fail,E0080
+/// struct Put(String);
+/// impl raft_core::Command for Put {}
+/// assert_eq!(raft_core::Command::weight_bytes(&Put("x = 1".into())), 5);
+/// ```
+pub trait Command: Sized + 'static {
     /// Whether to check that each command survives encoding and decoding before it enters the log
     /// or a snapshot. A command that fails is rejected with
     /// [`Refusal::Undecodable`](crate::Refusal::Undecodable), because in the log it would make
@@ -36,9 +56,17 @@ pub trait Command: Sized {
     ///
     /// The default is the size in memory, which depends on the target's pointer width and
     /// alignment. Weights decide batching, compaction and `TooLarge`, so override it if a node must
-    /// have the same effects on every platform, as in the replay of a simulation.
+    /// have the same effects on every platform, as in the replay of a simulation. Also override
+    /// it for a type with references, whose targets the default does not count.
     fn weight_bytes(&self) -> usize {
-        size_of_val(self)
+        const {
+            assert!(
+                !needs_drop::<Self>(),
+                "this command may own heap data: implement `Command::weight_bytes`, and return an \
+                 upper bound on its encoded size"
+            );
+        }
+        size_of::<Self>()
     }
 
     /// Whether applying the command can take a long time. The node pauses delivery of committed

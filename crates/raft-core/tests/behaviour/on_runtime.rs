@@ -106,11 +106,15 @@ fn oversized_command_does_not_block_log() {
     assert_eq!(longest, 16 << 20, "the default of the runtime");
 }
 
-/// A command with the default weight, its size in memory (24 bytes), whatever the text's length.
+/// A command whose weight ignores the length of its text.
 #[derive(Clone, Debug, serde::Deserialize, serde::Serialize)]
 struct Text(String);
 
-impl Command for Text {}
+impl Command for Text {
+    fn weight_bytes(&self) -> usize {
+        24
+    }
+}
 
 #[test]
 fn underestimated_weights_do_not_disrupt_cluster() {
@@ -157,7 +161,11 @@ fn conflicting_explicit_limits_are_rejected() {
 #[derive(Debug, serde::Deserialize, serde::Serialize)]
 struct Json(serde_json::Value);
 
-impl Command for Json {}
+impl Command for Json {
+    fn weight_bytes(&self) -> usize {
+        self.0.to_string().len()
+    }
+}
 
 // databendlabs/openraft#677: the command was acknowledged, and no node could read its log again.
 #[test]

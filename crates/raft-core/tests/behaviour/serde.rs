@@ -246,7 +246,11 @@ fn status_serializes_with_peer_progress() {
 #[derive(Clone, Debug, serde::Deserialize, PartialEq, Serialize)]
 struct Tokens(Vec<()>);
 
-impl raft_core::Command for Tokens {}
+impl raft_core::Command for Tokens {
+    fn weight_bytes(&self) -> usize {
+        0
+    }
+}
 
 #[test]
 fn commands_that_decode_alone_decode_in_a_batch() {

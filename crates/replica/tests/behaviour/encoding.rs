@@ -47,7 +47,12 @@ struct Skipping {
     name: Vec<u8>,
 }
 
-impl Command for Op {}
+/// An underestimate, which the environment corrects by measuring.
+impl Command for Op {
+    fn weight_bytes(&self) -> usize {
+        size_of::<Self>()
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 struct Blob(Vec<u8>);

@@ -32,7 +32,12 @@ pub(crate) enum Entry {
     Until(Time),
 }
 
-impl Command for Op {}
+impl Command for Op {
+    fn weight_bytes(&self) -> usize {
+        if matches!(self, Self::Members(_)) { 1_024 } else { 24 }
+    }
+}
+
 impl Command for Entry {}
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
