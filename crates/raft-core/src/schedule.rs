@@ -2,7 +2,7 @@
 //!
 //! | state | event | result |
 //! |---|---|---|
-//! | idle | the log has grown past a threshold | the application freezes its state and writes the first chunk |
+//! | idle | the log has grown past a threshold, or a snapshot is requested | the application freezes its state and writes the first chunk |
 //! | writing | the previous chunk is durable | it writes the next chunk |
 //! | writing | the last chunk is written | idle; the log is compacted |
 //! | writing | a snapshot from the leader is installed | idle |
@@ -10,21 +10,17 @@
 //! Only one chunk is pending at a time, so a snapshot delays other writes by at most one chunk.
 
 use alloc::vec::Vec;
+use core::mem;
 
 use transport::{RequestId, Token};
 
 use crate::compaction::Snapshot;
 use crate::{Batch, Command, Event, Index, Raft, Request};
 
-/// The entry count that stands for a requested snapshot. It makes one due as a long log would, and
-/// lasts until the next snapshot resets the count.
-const REQUESTED: u64 = u64::MAX;
-
 /// Decides when the application of a [`Raft`] node writes the next snapshot chunk.
 ///
 /// Pass it every event and every durable sequence number, and call
-/// [`next_action`](Self::next_action) after each step. The `kv` crate is an example. An
-/// application that persists its state also calls [`count_recovered`](Self::count_recovered).
+/// [`next_action`](Self::next_action) after each step. The `kv` crate is an example.
 ///
 /// An application outside the process, such as a `Handler` of the `runtime` crate, receives events
 /// only after their records are durable. It passes [`Token::NONE`] with each event, and need not
@@ -46,12 +42,16 @@ const REQUESTED: u64 = u64::MAX;
 pub struct SnapshotSchedule {
     entries_min: u64,
     bytes_min: usize,
-    /// The number of entries since the last snapshot, or [`REQUESTED`].
+    /// The number of entries since the last snapshot.
     log_entries: u64,
     /// The size of the commands in those entries.
     log_bytes: usize,
     /// The size of the last snapshot.
     snapshot_bytes: usize,
+    /// Whether the counts include the entries that a persistent state machine had applied before
+    /// the start.
+    has_counted_recovered: bool,
+    is_requested: bool,
     /// Raft rejects a snapshot until it has caught up with a persistent state machine.
     awaits_commit: bool,
     writing: Option<SnapshotInProgress>,
@@ -95,6 +95,8 @@ impl SnapshotSchedule {
             log_entries: 0,
             log_bytes: 0,
             snapshot_bytes: 0,
+            has_counted_recovered: false,
+            is_requested: false,
             awaits_commit: false,
             writing: None,
             durable: Token::NONE,
@@ -106,8 +108,9 @@ impl SnapshotSchedule {
     /// Counts the recovered entries that [`Config::last_applied`](crate::Config::last_applied) or an
     /// external snapshot covers. Call it once after recovery, before the first event.
     ///
-    /// Raft does not deliver those entries again, so a node that restarts often would otherwise
-    /// never take a snapshot. None is due before the next committed entry. The
+    /// Raft does not deliver those entries again. Without this call, the schedule assumes that none
+    /// of them is compacted, so a restart can cause a needless snapshot. None is due before the next
+    /// committed entry. The
     /// [guide](crate::docs::storage#persistent-state-machines) has an example.
     pub fn count_recovered<T: Command>(&mut self, raft: &Raft<T>) {
         let applied = raft.config().last_applied;
@@ -118,6 +121,7 @@ impl SnapshotSchedule {
         // No `Restore` reports the size of a snapshot that the state machine includes.
         self.snapshot_bytes = raft.snapshot().map_or(0, Snapshot::weight_bytes);
         self.awaits_commit = applied > compacted;
+        self.has_counted_recovered = true;
     }
 
     /// Notes that every record up to `token` is durable.
@@ -128,8 +132,7 @@ impl SnapshotSchedule {
     /// Makes a snapshot due now, unless one is being written.
     pub const fn request(&mut self) {
         if self.writing.is_none() {
-            self.log_entries = REQUESTED;
-            self.awaits_commit = false;
+            self.is_requested = true;
         }
     }
 
@@ -160,12 +163,19 @@ impl SnapshotSchedule {
     }
 
     fn grow<T: Command>(&mut self, batch: &Batch<T>) {
+        // A node that restarts often would otherwise never take a snapshot.
+        if !mem::replace(&mut self.has_counted_recovered, true) {
+            self.log_entries = batch.first().previous().0;
+        }
+
         self.awaits_commit = false;
         self.log_entries = self.log_entries.saturating_add(batch.len() as u64);
         self.log_bytes = self.log_bytes.saturating_add(batch.weight_bytes());
     }
 
     const fn restart(&mut self, snapshot_bytes: usize) {
+        self.has_counted_recovered = true;
+        self.is_requested = false;
         self.log_entries = 0;
         self.log_bytes = 0;
         self.snapshot_bytes = snapshot_bytes;
@@ -190,6 +200,7 @@ impl SnapshotSchedule {
                 SnapshotAction::Rest
             }
             Some(_) => SnapshotAction::Continue,
+            None if self.is_requested => SnapshotAction::Begin,
             None if self.awaits_commit => SnapshotAction::Rest,
             None => {
                 let is_due = has_reached(self.log_entries, self.entries_min.max(keys as u64))

@@ -78,3 +78,24 @@ fn recovered_entries_are_due_after_next_commit() {
     commit(&mut schedule, 1);
     assert_eq!(schedule.next_action(0), Begin);
 }
+
+#[test]
+fn requested_snapshot_is_due_at_any_threshold() {
+    let mut schedule = SnapshotSchedule::new(u64::MAX, 64 << 20);
+    schedule.request();
+    assert_eq!(schedule.next_action_scaled(1, 1_100), Begin);
+
+    schedule.next_chunk(Index(3), vec![7_u64], true);
+    assert_eq!(schedule.next_action_scaled(1, 1_100), Rest);
+}
+
+/// The state machine is persistent, so the first batch after a restart has a later index.
+#[test]
+fn restarts_without_counting_do_not_prevent_snapshots() {
+    for (first, expected) in [(ENTRIES_MIN - 1, Rest), (ENTRIES_MIN, Begin)] {
+        let mut schedule = SnapshotSchedule::new(ENTRIES_MIN, usize::MAX);
+        let batch = Batch::commands(Term(1), Index(first), [7_u64]).unwrap();
+        schedule.on_event(&Event::Committed(batch), Token::NONE);
+        assert_eq!(schedule.next_action(0), expected);
+    }
+}
