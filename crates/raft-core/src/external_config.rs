@@ -8,6 +8,12 @@ use core::time::Duration;
 use crate::config::nanos;
 use crate::{Config, Position};
 
+/// By default, a transfer keeps up with writes of up to an eighth of its own rate, within these
+/// bounds on the retained entries.
+const DELIVERED_BYTES_PER_LOG_BYTE: u64 = 8;
+const TRANSFER_LOG_BYTES_MIN: u64 = 64 << 20;
+const TRANSFER_LOG_BYTES_MAX: u64 = 1 << 30;
+
 impl Config {
     /// Enables [external snapshots](crate::docs::external_snapshots): the application's database
     /// is the snapshot, and the node keeps no copy. Set it on all nodes or on none.
@@ -29,28 +35,6 @@ impl Config {
         self
     }
 
-    /// Starts a new cluster from an existing database: the log begins after the position given to
-    /// [`external_snapshots`](Self::external_snapshots). Its term and index must be at least 1.
-    ///
-    /// This node must be the only initial voter. The others [join](Self::joining), and receive the
-    /// state as a snapshot. The setting has no effect on a node with records. Remove it after the
-    /// first start, or a node that loses its log starts a second cluster.
-    ///
-    /// ```
-    /// use raft_core::transport::{NodeId, Recover};
-    /// use raft_core::{Config, Index, Position, Raft, Term};
-    /// let state = Position { term: Term(1), index: Index(1) };
-    /// let config = Config::new(NodeId(1), [NodeId(1)])?.allow_membership_changes();
-    /// let raft = Raft::<u64>::recover(&config.external_snapshots(state).import_state(), vec![])?;
-    /// assert_eq!(raft.log().base(), state);
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    #[must_use]
-    pub const fn import_state(mut self) -> Self {
-        self.imports_state = true;
-        self
-    }
-
     /// Sets how many bytes of compacted entries stay in memory for the receiver of a snapshot.
     ///
     /// With ordinary snapshots, the effective value is at least the size of the latest snapshot, and
@@ -60,10 +44,22 @@ impl Config {
     /// With external snapshots, the effective value is at least `kept_bytes_max`, and applies to
     /// other responsive followers too. If more is written during a transfer, the node warns
     /// (`snapshot-transfer-outrun`) and starts that transfer again.
+    ///
+    /// The default is 64 MiB. Without this setting, an external transfer that advances retains up to
+    /// an eighth of what it has delivered, if that is more, and at most 1 GiB.
     #[must_use]
     pub const fn transfer_log_bytes_max(mut self, bytes_max: usize) -> Self {
-        self.transfer_log_bytes_max = bytes_max;
+        self.transfer_log_bytes_max = Some(bytes_max);
         self
+    }
+
+    /// The limit of retained entries for a peer. `delivered_bytes` is what an advancing external
+    /// transfer has delivered to it, or else 0.
+    pub(crate) fn transfer_log_limit(&self, delivered_bytes: u64) -> usize {
+        self.transfer_log_bytes_max.unwrap_or_else(|| {
+            let bytes = delivered_bytes / DELIVERED_BYTES_PER_LOG_BYTE;
+            bytes.clamp(TRANSFER_LOG_BYTES_MIN, TRANSFER_LOG_BYTES_MAX) as usize
+        })
     }
 
     /// Sets how long a node retains a snapshot view and log entries for an unresponsive peer. The
@@ -82,5 +78,19 @@ impl Config {
     #[must_use]
     pub const fn has_external_snapshots(&self) -> bool {
         self.external_state.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use transport::NodeId;
+
+    use super::*;
+
+    #[test]
+    fn default_limit_is_an_eighth_within_bounds() {
+        let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
+        let limits = [0, 1 << 30, u64::MAX].map(|bytes| config.transfer_log_limit(bytes));
+        assert_eq!(limits, [64 << 20, 128 << 20, 1 << 30]);
     }
 }

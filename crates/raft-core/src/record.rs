@@ -202,10 +202,11 @@ pub enum RecoverError {
         /// The last compacted entry.
         position: Position,
     },
-    /// The conditions of [`Config::import_state`](crate::Config::import_state) are not met.
+    /// The conditions of [`Config::import`](crate::Config::import) or
+    /// [`Config::import_state`](crate::Config::import_state) are not met.
     #[error(
-        "an import needs a single initial voter, and external snapshots with a state whose term \
-         and index are at least 1"
+        "an import needs a single initial voter, and either commands of the node's type without \
+         external snapshots, or an external state whose term and index are at least 1"
     )]
     BadImport,
     /// [`recover_from`](transport::Recover::recover_from) found the latest checkpoint after other

@@ -49,7 +49,7 @@ pub struct Config {
     backup_cluster: Option<String>,
     /// Why a node without an ID cannot restore that backup. It may still join a cluster.
     backup_error: Option<String>,
-    transfer_log_bytes_max: usize,
+    transfer_log_bytes_max: Option<usize>,
     limits: Limits,
 }
 
@@ -90,7 +90,7 @@ impl Config {
             backup: None,
             backup_cluster: None,
             backup_error: None,
-            transfer_log_bytes_max: 64 << 20,
+            transfer_log_bytes_max: None,
             limits: Limits::default(),
         }
     }
@@ -258,12 +258,13 @@ impl Config {
     }
 
     /// Sets how many bytes of log entries this node keeps in memory while it sends its state to a
-    /// peer. Default: 64 MiB.
+    /// peer. Default: 64 MiB. For a state on disk, it grows to an eighth of what an advancing transfer
+    /// has delivered, up to 1 GiB.
     ///
     /// If more is written during the transfer of a state on disk, it starts over. For a state in memory,
     /// the limit is at least the size of a snapshot, and a peer that exceeds it gets a second snapshot.
     pub const fn transfer_log_bytes_max(mut self, bytes_max: usize) -> Self {
-        self.transfer_log_bytes_max = bytes_max;
+        self.transfer_log_bytes_max = Some(bytes_max);
         self
     }
 
@@ -428,7 +429,10 @@ impl Config {
         } else {
             raft_core::Config::joining(id)?
         };
-        let raft = raft.transfer_log_bytes_max(self.transfer_log_bytes_max);
+        let raft = match self.transfer_log_bytes_max {
+            Some(bytes_max) => raft.transfer_log_bytes_max(bytes_max),
+            None => raft,
+        };
         raft.timeouts(self.election_timeout / 5, self.election_timeout)
     }
 }

@@ -19,15 +19,15 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use transport::{Context, Time, Token, Warning};
+use transport::{Context, Time, Warning};
 
 use super::Raft;
 use super::staging::Incoming;
 use super::views::View;
-use crate::compaction::{Snapshot, SnapshotReport, SnapshotTask};
+use crate::compaction::{SnapshotReport, SnapshotTask};
 use crate::parts::SnapshotOffset;
 use crate::record::Durable;
-use crate::{Command, Config, Index, Log, Position, RecoverError, Term};
+use crate::{Command, Config, Index, RecoverError};
 
 /// The maximum number of unacknowledged parts (snapshot chunks) per transfer.
 pub(super) const WINDOW_PARTS: u64 = 4;
@@ -108,16 +108,9 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// Checks a recovered log against the application's database, or initializes the log for an
-/// imported database. Returns the last index that is known to be committed.
-pub(super) fn reconcile<T>(
-    config: &Config,
-    durable: &mut Durable<T>,
-) -> Result<Index, RecoverError> {
-    if durable.newest == Token::NONE && config.imports_state {
-        import(config, durable)?;
-    }
-
+/// Checks a recovered log against the application's database. Returns the last index that is known
+/// to be committed.
+pub(super) fn reconcile<T>(config: &Config, durable: &Durable<T>) -> Result<Index, RecoverError> {
     let compacted = durable.log.base();
     let Some(state) = config.external_state else {
         // The checkpoint has no commands, so it would be restored as an empty state.
@@ -141,22 +134,4 @@ pub(super) fn reconcile<T>(
 
     // The database is ahead of the log, or an ordinary snapshot will replace it.
     Ok(compacted.index)
-}
-
-fn import<T>(config: &Config, durable: &mut Durable<T>) -> Result<(), RecoverError> {
-    let is_valid = |state: &Position| {
-        state.term > Term(0) && state.index > Index(0) && state.index < Index(u64::MAX)
-    };
-
-    // Other initial voters would have empty logs, and could elect one of themselves.
-    let members = config.members().filter(|_| config.voters().len() == 1);
-    let (Some(position), Some(members)) = (config.external_state.filter(is_valid), members) else {
-        return Err(RecoverError::BadImport);
-    };
-
-    // The node starts as if it had compacted its log at that position.
-    durable.term = position.term;
-    durable.log = Log::after(position);
-    durable.snapshot = Some(Snapshot { position, members, commands: Log::new() });
-    Ok(())
 }

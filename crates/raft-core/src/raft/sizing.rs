@@ -40,9 +40,7 @@ impl<T: Command> Sizer<T> {
         cx: &Context<'_, Raft<T>>,
     ) -> Option<(T, Result<usize, Refusal>)> {
         Batch::inspect(command, |batch| {
-            if let Some(limits) = self.0.filter(|_| T::VERIFY_ENCODING) {
-                cx.verify(&limits, Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
-            }
+            self.verify(&batch, cx)?;
             Ok(self.weigh(batch).weight_bytes())
         })
     }
@@ -54,9 +52,9 @@ impl<T: Command> Sizer<T> {
         commands: Vec<T>,
         cx: &Context<'_, Raft<T>>,
     ) -> (Vec<T>, Option<Refusal>) {
-        let Some(limits) = self.0 else {
+        if !self.is_known() {
             return (commands, None);
-        };
+        }
 
         // The loop continues after a failure, because a rejected request is returned whole.
         let mut largest = 0;
@@ -71,9 +69,29 @@ impl<T: Command> Sizer<T> {
         });
         let commands = commands.collect();
 
-        let bytes_max = limits.bytes_max().saturating_sub(OVERHEAD_BYTES);
-        let too_large = Refusal::TooLarge { bytes: largest, bytes_max };
-        (commands, undecodable.or((largest > bytes_max).then_some(too_large)))
+        (commands, undecodable.or(self.check_size(largest).err()))
+    }
+
+    /// Checks that a chunk from [`split`](Self::split) fits into a frame, and can be decoded.
+    pub(super) fn check(self, chunk: &Batch<T>, cx: &Context<'_, Raft<T>>) -> Result<(), Refusal> {
+        self.verify(chunk, cx)?;
+        // A longer chunk was cut to the size of a message.
+        if chunk.len() == 1 { self.check_size(chunk.weight_bytes()) } else { Ok(()) }
+    }
+
+    #[inline(always)]
+    fn verify(self, batch: &Batch<T>, cx: &Context<'_, Raft<T>>) -> Result<(), Refusal> {
+        if let Some(limits) = self.0.filter(|_| T::VERIFY_ENCODING) {
+            cx.verify(&limits, Record::Append(batch.clone())).map_err(Refusal::Undecodable)?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a command with this weight fits into a frame.
+    fn check_size(self, bytes: usize) -> Result<(), Refusal> {
+        let frame_bytes = self.0.map_or(usize::MAX, |limits| limits.bytes_max());
+        let bytes_max = frame_bytes.saturating_sub(OVERHEAD_BYTES);
+        if bytes > bytes_max { Err(Refusal::TooLarge { bytes, bytes_max }) } else { Ok(()) }
     }
 
     /// Corrects the weight of a batch whose commands underestimate it.

@@ -15,6 +15,7 @@
 //!
 //! - A snapshot covers only committed entries, and each snapshot covers more than the previous one.
 //! - The log is compacted only up to a complete snapshot, so there is never a gap between the two.
+//! - A compaction always discards the first entry.
 //! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
 //!   differently, so chunks from two sources cannot be combined. A restart discards a partial
 //!   snapshot, and recovery starts over at each first chunk.
@@ -318,14 +319,20 @@ impl<T: Command> Raft<T> {
         cx.checkpoint(Record::Checkpoint(Box::new(checkpoint)), keep_from)
     }
 
-    /// Writes the initial checkpoint of a new node that starts from an imported database.
-    pub(super) fn record_import(&mut self, cx: &mut Context<'_, Self>) {
-        if let Some(snapshot) = self.snapshot().filter(|_| self.config.imports_state) {
-            self.write_checkpoint(
-                &PartialSnapshot::new(snapshot.position, snapshot.members.clone()),
-                cx,
-            );
+    /// Writes the first snapshot of a node whose log already begins after `position`.
+    pub(super) fn store_snapshot(
+        &mut self,
+        position: Position,
+        members: Members,
+        chunks: Vec<Batch<T>>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let mut draft = PartialSnapshot::new(position, members);
+        for chunk in chunks {
+            self.store_part(&mut draft, chunk, cx);
         }
+        self.write_checkpoint(&draft, cx);
+        self.snapshots.newest = Some(Arc::new(draft.snapshot));
     }
 
     /// Compacts the log if a checkpoint is among the records up to `token`, which are durable.
@@ -347,6 +354,9 @@ impl<T: Command> Raft<T> {
         } else {
             keep = self.retain_for_followers(keep, cx);
         }
+
+        // A new node gets the snapshot, because the log lacks any state that was loaded before it.
+        let keep = keep.max(Index(1));
 
         debug_assert!(keep <= to, "no gap follows the snapshot");
         self.log.compact(keep);

@@ -15,6 +15,9 @@
 //!
 //! A leader has four parts in flight. In catch-up from a peer, one part is in flight.
 //!
+//! By default, that limit grows with what an advancing transfer has delivered. The receiver keeps
+//! the higher limit while it works off the entries after the view, or it would need another one.
+//!
 //! # Invariants
 //!
 //! - A view's position is an applied entry of this log. The log is not compacted past an open view,
@@ -57,6 +60,8 @@ pub(super) struct View<T> {
     sent: u64,
     /// The number of acknowledged commands.
     held: Index,
+    /// Their size.
+    delivered_bytes: u64,
     /// The size of the largest part sent in catch-up.
     part_bytes: usize,
     /// The oldest probe without a response.
@@ -211,6 +216,7 @@ impl<T: Command> Raft<T> {
             acknowledged: 0,
             sent: 0,
             held: Index(0),
+            delivered_bytes: 0,
             part_bytes: 0,
             probe: None,
             advanced_at: cx.now(),
@@ -353,6 +359,7 @@ impl<T: Command> Raft<T> {
             if matches!(progress.mode, Mode::Installing(it) if it.held < view.held) {
                 progress.widen_window();
             }
+            progress.advance.delivered_bytes = view.delivered_bytes;
             slow_start = progress.slow_start;
             if let Mode::Installing(it) = &mut progress.mode {
                 it.held = view.held;
@@ -470,6 +477,7 @@ impl<T: Command> Raft<T> {
         {
             view.acknowledged += 1;
             view.held = view.held.plus(part.len() as u64);
+            view.delivered_bytes = view.delivered_bytes.saturating_add(part.weight_bytes() as u64);
             view.advanced_at = cx.now();
         }
 
@@ -486,31 +494,67 @@ impl<T: Command> Raft<T> {
     /// followers count because one that has just installed a snapshot is still far behind.
     #[cold]
     pub(super) fn compaction_limit(&mut self, to: Index, cx: &mut Context<'_, Self>) -> Index {
-        let Self { log, config, .. } = &*self;
-        let bytes_max = config.transfer_log_bytes_max.max(config.kept_bytes_max);
-        let oldest = log.retention_start(to, bytes_max);
-
         self.close_unused_views(cx.now());
 
         // A transfer that is slower than the writes would otherwise retain the log without bound.
-        while let Some((at, view)) =
-            self.external.views.iter().enumerate().find(|(_, view)| view.retain_after < oldest)
-        {
-            let reason = format_args!(
-                "the snapshot transfer to {} starts again, because more than {bytes_max} bytes \
-                 were written meanwhile: raise transfer_log_bytes_max, or write less",
-                view.peer
-            );
-            cx.warn(Warning::new("snapshot-transfer-outrun", reason));
-            self.close_view(at);
+        for at in (0..self.external.views.len()).rev() {
+            let view = &self.external.views[at];
+            let bytes_max = self.retained_bytes_max(self.advancing_bytes(view, cx.now()));
+            let oldest = self.log.retention_start(to, bytes_max);
+            if view.retain_after < oldest {
+                let reason = format_args!(
+                    "the snapshot transfer to {} starts again, because more than {bytes_max} bytes \
+                     were written meanwhile: raise transfer_log_bytes_max, or write less",
+                    view.peer
+                );
+                cx.warn(Warning::new("snapshot-transfer-outrun", reason));
+                self.close_view(at);
+            }
         }
 
-        let mut keep =
-            self.external.views.iter().map(|view| view.retain_after).fold(to, Index::min);
+        let keep = self.external.views.iter().map(|view| view.retain_after).fold(to, Index::min);
+        self.forget_finished_catch_ups(to);
+        keep.min(self.followers_limit(to, cx.now()))
+    }
+
+    /// The limit of retained entries for a peer that an advancing transfer has sent this much.
+    fn retained_bytes_max(&self, delivered_bytes: u64) -> usize {
+        self.config.transfer_log_limit(delivered_bytes).max(self.config.kept_bytes_max)
+    }
+
+    /// What a transfer has delivered, or 0 if it has stalled. An installation can take long, so a
+    /// transfer that has read its last part counts as advancing.
+    fn advancing_bytes(&self, view: &View<T>, now: Time) -> u64 {
+        let is_advancing = view.reading == ReadState::Complete
+            || self.is_within_transfer_timeout(view.advanced_at, now);
+        if is_advancing { view.delivered_bytes } else { 0 }
+    }
+
+    /// Ends the higher limit of each follower whose backlog up to `to` no longer needs it.
+    fn forget_finished_catch_ups(&mut self, to: Index) {
+        let oldest = self.log.retention_start(to, self.retained_bytes_max(0));
+        if let RoleState::Leader(leadership) = &mut self.role {
+            for progress in leadership.peers.iter_mut().filter(|it| it.matched >= oldest) {
+                progress.advance.delivered_bytes = 0;
+            }
+        }
+    }
+
+    /// The index up to which the responsive followers allow a compaction, at most `to`.
+    fn followers_limit(&self, to: Index, now: Time) -> Index {
+        let mut keep = to;
         for &peer in self.members.roster().ids() {
-            if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
-                && progress.matched >= oldest
-                && self.is_within_transfer_timeout(progress.last_contact, cx.now())
+            let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id()) else {
+                continue;
+            };
+
+            let advance = &progress.advance;
+            let is_advancing =
+                advance.at.is_some_and(|at| self.is_within_transfer_timeout(at, now));
+            let delivered_bytes = if is_advancing { advance.delivered_bytes } else { 0 };
+            let oldest = self.log.retention_start(to, self.retained_bytes_max(delivered_bytes));
+            if progress.matched >= oldest
+                && self.is_within_transfer_timeout(progress.last_contact, now)
             {
                 keep = keep.min(progress.matched);
             }

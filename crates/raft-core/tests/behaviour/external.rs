@@ -1,6 +1,7 @@
 //! External snapshots: transfers between databases, installation, compaction and recovery.
 
 mod installation;
+mod large;
 mod recovery;
 mod transfer;
 

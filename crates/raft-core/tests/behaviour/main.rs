@@ -7,6 +7,7 @@ mod clocks;
 mod common;
 mod diagnostics;
 mod driver;
+mod existing_data;
 mod external;
 mod forced_recovery;
 mod frames;
