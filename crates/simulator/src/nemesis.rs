@@ -211,6 +211,7 @@ impl<P: Simulated> Run<'_, P> {
     /// Pauses a running node, under the current episode number.
     pub(crate) fn pause(&mut self, node: u32, length_ns: u64) {
         let (fault, episode) = (Fault::Pause, self.episodes);
+        self.sim.nodes[node as usize].count_held_time(self.sim.engine.now_ns);
         self.sim.nodes[node as usize].paused_by = Some(episode);
 
         let engine = &mut self.sim.engine;

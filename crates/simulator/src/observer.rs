@@ -192,6 +192,15 @@ impl<'a, P: Simulated> Cluster<'a, P> {
             .unwrap_or_default()
     }
 
+    /// Returns the total virtual time for which a node has been paused or in a slow step, in all its
+    /// starts. An observer is not called when either begins.
+    #[must_use]
+    pub fn unresponsive_time(&self, node: NodeId) -> core::time::Duration {
+        let state = self.sim.nodes.get(node.0 as usize);
+        let held_ns = state.map_or(0, |state| state.held_ns(self.sim.engine.now_ns));
+        core::time::Duration::from_nanos(held_ns)
+    }
+
     /// Returns `true` if a check that is too expensive for every step should run after every step
     /// anyway. [`Environment::thorough`](crate::Environment::thorough) requests this.
     #[must_use]

@@ -213,6 +213,7 @@ impl<P: Simulated> Run<'_, P> {
         let length_ns = length_ns.unwrap_or_else(|| 1 + engine.tape.draw(self.slow.longest_ns));
         let busy = Busy { began_ns: engine.now_ns, end_ns: engine.now_ns + length_ns };
         state.timing.next.0 = self.slow.draw_next(busy.end_ns, &mut engine.tape);
+        state.count_held_time(engine.now_ns);
         (state.timing.busy, state.timing.monitor.is_slow) = (Some(busy), true);
 
         engine.counts.add(Fault::SlowStep, 1);

@@ -310,8 +310,8 @@ impl Workload<Relay<u8>> for Busy {
     }
 }
 
-/// Whether node 0 was idle at each step of node 1.
-struct Idle(Vec<(u64, bool)>);
+/// Whether node 0 was idle at each step of node 1, and for how many milliseconds it was unresponsive.
+struct Idle(Vec<(u64, bool, u128)>);
 
 impl Observer<Relay<u8>> for Idle {
     fn after_step(
@@ -320,7 +320,9 @@ impl Observer<Relay<u8>> for Idle {
         cluster: &Cluster<'_, Relay<u8>>,
     ) -> Result<(), Violation> {
         if node == NODES[1] {
-            self.0.push((cluster.now().as_nanos() / 1_000_000, cluster.is_idle(NODES[0])));
+            let now_ms = cluster.now().as_nanos() / 1_000_000;
+            let unresponsive_ms = cluster.unresponsive_time(NODES[0]).as_millis();
+            self.0.push((now_ms, cluster.is_idle(NODES[0]), unresponsive_ms));
         }
         Ok(())
     }
@@ -331,5 +333,8 @@ fn busy_or_crashed_node_is_not_idle() {
     let mut idle = Idle(Vec::new());
     simulator::run(&settings(), &[1, 1], &mut Busy, &mut idle, Tape::seeded(1)).unwrap();
     idle.0.dedup();
-    assert_eq!(idle.0, [(0, true), (40, false), (80, false), (120, true), (160, false)]);
+    assert_eq!(
+        idle.0,
+        [(0, true, 0), (40, false, 40), (80, false, 80), (120, true, 100), (160, false, 100)]
+    );
 }

@@ -6,13 +6,14 @@
 //!
 //! - `early-lease`: from a request to a later commit, log time advances no more than true time.
 //! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented
-//!   bound. That is the time during which a member has no leader or lacks an entry, plus a
-//!   heartbeat interval for each leader change, plus ten seconds if the new leader has just
+//!   bound. That is the time during which a member is unresponsive, has no leader or lacks an entry,
+//!   plus a heartbeat interval for each leader change, plus ten seconds if the new leader has just
 //!   restarted or loaded a snapshot. A follower's long step is dated from its previous response.
 //!
 //! Both allow for the drift of the clocks.
 
 use std::mem;
+use std::time::Duration;
 
 use raft_core::{Index, Role, Term};
 use redis_machine::{Machine, Node};
@@ -47,6 +48,8 @@ pub(super) struct Leases {
     excused_to_ms: f64,
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
+    /// [`Cluster::unresponsive_time`] of each node, when it was last observed.
+    unresponsive: SortedMap<NodeId, Duration>,
     term: Term,
     /// Nodes whose log clock resumed from an old entry. They stay here until they apply an entry
     /// with a later timestamp than this. The applied index is not enough: removing a member
@@ -174,13 +177,27 @@ impl Leases {
         }
     }
 
+    /// The longest time for which a member was unresponsive since the last observation.
+    fn unresponsive_ms(&mut self, model: &Model, cluster: &Cluster<'_, Node>) -> f64 {
+        let mut longest = Duration::ZERO;
+        for id in cluster.nodes() {
+            let total = cluster.unresponsive_time(id);
+            let before = self.unresponsive.insert(id, total).unwrap_or_default();
+            if model.members.contains(&id) {
+                longest = longest.max(total - before);
+            }
+        }
+        ms(Time::ZERO + longest)
+    }
+
     pub(super) fn after_step(&mut self, model: &mut Model, cluster: &Cluster<'_, Node>) {
-        // A slow step delays its entries. Without a step of another node, it is first observed at
-        // its end.
+        // A slow step or a pause delays entries. Without a step of another node, it is first observed
+        // at its end, which may be a crash.
         let busy_ms = cluster.nodes().map(|id| ms(Time::ZERO + cluster.busy_time(id))).sum();
         let growth_ms = busy_ms - mem::replace(&mut self.busy_ms, busy_ms);
+        let unresponsive_ms = self.unresponsive_ms(model, cluster);
         if !self.is_unsettled {
-            self.excess_ms -= growth_ms.max(0.0) * (1.0 + DRIFT);
+            self.excess_ms -= unresponsive_ms.max(growth_ms * (1.0 + DRIFT));
         }
 
         let mut is_settled = !model.members.is_empty();
@@ -223,7 +240,10 @@ impl Leases {
 
 #[cfg(test)]
 mod tests {
+    use simulator::Tape;
+
     use super::*;
+    use crate::sim::Scenario;
 
     const FOLLOWER: NodeId = NodeId(1);
 
@@ -248,5 +268,16 @@ mod tests {
         assert!(allows_pause(30, 2));
         assert!(!allows_pause(270, 9));
         assert!(!allows_pause(30, 1));
+    }
+
+    /// The only node is paused for over a minute, and crashes before its next entry is durable.
+    #[test]
+    fn pause_of_sole_node_may_delay_leases() {
+        let json =
+            r#"{"protocol":"redis","nodes":1,"clients":5,"operations":200,"faults":"swarm"}"#;
+        let faults = "all,outage".parse().unwrap();
+        let scenario = Scenario { faults, ..serde_json::from_str(json).unwrap() };
+        let run = scenario.run(&scenario.setup(23).unwrap(), Tape::seeded(23)).unwrap();
+        assert_eq!(run.outcome.violation, None);
     }
 }
