@@ -32,6 +32,7 @@ mod report;
 pub use report::{Failure, SimulationReport};
 
 mod responses;
+mod rounds;
 mod runner;
 mod scenario;
 mod stalls;

@@ -26,6 +26,7 @@ use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome, Time};
 use super::description::Description;
 use super::patience::Patience;
 use super::responses::{Responses, fingerprint};
+use super::rounds::Baseline;
 use super::scenario::{FAIR_STREAM, Scenario};
 use super::stalls::{PROBE_TIMER, Prober, Repeating, Suspect};
 use super::stuck_nodes::{EPILOGUE_TIMER, NodeProber};
@@ -139,7 +140,9 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         options: ClientOptions,
         reopen: Option<Reopen<'a, P::Config>>,
         description: &'a Description<'a, P, I, O>,
+        baseline: Baseline<'a>,
     ) -> Self {
+        let Patience { stall_pauses, node_pauses, .. } = options.patience;
         let client = |home| Client {
             home,
             detour: None,
@@ -158,8 +161,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             clients: (0..scenario.clients).map(client).collect(),
             recorder: Recorder::new(),
             responses: Responses::new(),
-            prober: Prober::new(description, options.patience.stall_pauses),
-            node_prober: NodeProber::new(description, scenario.seed, options.patience.node_pauses),
+            prober: Prober::new(description, stall_pauses),
+            node_prober: NodeProber::new(description, scenario.seed, node_pauses, baseline),
             unanswered: Unanswered::default(),
             timed_out: SortedMap::new(),
             late_successes: Vec::new(),

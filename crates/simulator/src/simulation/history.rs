@@ -10,6 +10,8 @@ use consistency_linearizable::{
 
 use super::notes::Notes;
 use super::rejections;
+use super::rounds::Finding;
+use super::stalls::STALL;
 use super::stuck_nodes::STUCK_NODE;
 use crate::timeline::Deferred;
 use crate::{Outcome, Violation};
@@ -35,6 +37,7 @@ pub(super) struct CheckedRun {
     /// The operations that explain the violation.
     pub(super) evidence: Vec<String>,
     pub(super) has_compared: bool,
+    pub(super) finding: Finding,
     pub(super) notes: Notes,
 }
 
@@ -66,7 +69,7 @@ impl CheckedRun {
 }
 
 pub(super) fn is_liveness(violation: &Violation) -> bool {
-    matches!(violation.rule.as_str(), "progress" | "stall" | STUCK_NODE | "unanswered")
+    matches!(violation.rule.as_str(), "progress" | STALL | STUCK_NODE | "unanswered")
 }
 
 /// Whether two runs with the same choices are equal. The hash omits `Opaque` values.
@@ -93,6 +96,7 @@ pub(super) fn check<M: Model>(
         aftermath_ns: None,
         evidence: Vec::new(),
         has_compared: false,
+        finding: Finding::Nothing,
     };
 
     if run.outcome.violation.as_ref().is_some_and(|violation| violation.rule == "progress") {

@@ -1,5 +1,6 @@
 //! Execution of a campaign: one run with its verdict, and the loop over the seeds.
 
+use std::cell::OnceCell;
 use std::fmt::Debug;
 use std::ops::Range;
 use std::time::Duration;
@@ -17,12 +18,13 @@ use super::observers::Observers;
 use super::operator::WithOperator;
 use super::patience::Patience;
 use super::replicas::Replicas;
+use super::rounds::{BASELINE_SCALE, Baseline, Finding};
 use super::scenario::Scenario;
 use super::{Campaign, SimulationReport};
 use crate::run::{Run, run_deferred};
 use crate::state::Longest;
 use crate::trace::Listener;
-use crate::{Fault, Outcome, Simulated, SimulatorError, Tape};
+use crate::{Fault, FaultSet, Outcome, Settings, Simulated, SimulatorError, Tape};
 
 /// A violation this long after healing is reported with the faults, as a liveness failure is.
 const LATE: Duration = Duration::from_secs(3);
@@ -34,6 +36,7 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) campaign: &'a Campaign<'a, P, S>,
     pub(super) model: &'a M,
     pub(super) description: &'a Description<'a, P, M::Input, M::Output>,
+    pub(super) dependable: &'a OnceCell<Vec<String>>,
     pub(super) patience: Patience,
     /// Whether a run gets all its evidence. A minimization needs only the rule of its violation.
     pub(super) explains: bool,
@@ -135,9 +138,14 @@ where
         choice_bytes: usize,
     ) -> Result<(Scenario, CheckedRun), SimulatorError> {
         let attempt = |scenario| {
-            let mut tape = Tape::seeded(seed);
-            tape.reserve(choice_bytes);
-            self.run(&scenario, tape, None).map(|run| (scenario, run))
+            loop {
+                let mut tape = Tape::seeded(seed);
+                tape.reserve(choice_bytes);
+                let run = self.run(&scenario, tape, None)?;
+                if !self.measure_baseline_for(&run)? {
+                    return Ok::<_, SimulatorError>((scenario, run));
+                }
+            }
         };
         let trial = &self.campaign.trial;
         let (scenario, run) = attempt(Scenario::new(seed, trial))?;
@@ -148,6 +156,23 @@ where
             return attempt(scenario.without_outage());
         }
         Ok((scenario, run))
+    }
+
+    /// Measures the baseline, if `run` has lacked it. Returns whether that run must be repeated.
+    pub(super) fn measure_baseline_for(&self, run: &CheckedRun) -> Result<bool, SimulatorError> {
+        if !matches!(run.finding, Finding::NeedsBaseline) {
+            return Ok(false);
+        }
+
+        let usual = Scenario::new(0, &self.campaign.trial);
+        let scenario = Scenario { faults: FaultSet::none(), options: 0, ..usual };
+        let runner = Self { patience: Patience::FULL, probes_nodes: true, ..*self };
+        let baseline = runner.run_with(Baseline::Measuring, &scenario, Tape::seeded(0), None)?;
+        self.dependable.get_or_init(|| match baseline.finding {
+            Finding::Dependable(inputs) => inputs,
+            Finding::Nothing | Finding::NeedsBaseline => Vec::new(),
+        });
+        Ok(true)
     }
 
     /// Repeats a failing run, to add the requests and responses to its timeline.
@@ -175,8 +200,28 @@ where
         tape: Tape,
         listener: Option<Box<dyn Listener<P> + Send + Sync>>,
     ) -> Result<CheckedRun, SimulatorError> {
+        let baseline = match self.dependable.get() {
+            // An operator may leave the cluster read-only on purpose.
+            _ if self.campaign.operator.is_some() => Baseline::Known(&[]),
+            Some(dependable) => Baseline::Known(dependable),
+            None => Baseline::Unknown,
+        };
+        self.run_with(baseline, scenario, tape, listener)
+    }
+
+    fn run_with(
+        &self,
+        baseline: Baseline<'_>,
+        scenario: &Scenario,
+        tape: Tape,
+        listener: Option<Box<dyn Listener<P> + Send + Sync>>,
+    ) -> Result<CheckedRun, SimulatorError> {
         let campaign = self.campaign;
-        let settings = campaign.settings(scenario, self.patience);
+        let mut settings = campaign.settings(scenario, self.patience);
+        if matches!(baseline, Baseline::Measuring) {
+            let chaos_ns = settings.plan.chaos_ns.saturating_mul(BASELINE_SCALE);
+            settings.chaos_ns = chaos_ns.min(Settings::CHAOS_MAX_NS);
+        }
         settings.check()?;
 
         let opened: Vec<P::Config>;
@@ -194,7 +239,7 @@ where
             patience: self.patience,
             probes_nodes: self.probes_nodes && self.description.expects_responses(),
         };
-        let clients = Clients::new(*scenario, options, reopen, self.description);
+        let clients = Clients::new(*scenario, options, reopen, self.description, baseline);
         let operator = match &campaign.operator {
             Some(factory) => factory.create(),
             None => Box::new(()),
@@ -218,12 +263,14 @@ where
         let (replicas, observers) = observer;
         let unanswered = workload.clients.unanswered.violation();
         let stuck = workload.clients.node_prober.stuck.take();
+        let finding = std::mem::take(&mut workload.clients.node_prober.rounds.finding);
         let late_successes = std::mem::take(&mut workload.clients.late_successes);
         let (recorder, stall) = workload.clients.finish();
         let history = recorder.finish();
 
         let mut run = history::check(outcome, deferred, self.model, &history, self.explains);
         run.has_compared = replicas.has_states();
+        run.finding = finding;
         run.notes.has_late_violation = is_late;
         run.notes.has_settled = !campaign.eventually.is_empty() && run.outcome.holds();
         run.notes.misaddressed = observers.misaddressed;

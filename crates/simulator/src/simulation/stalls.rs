@@ -25,6 +25,8 @@ use super::description::Description;
 use crate::tape::ProcessChoices;
 use crate::{Simulated, Tape, Violation, WorkloadContext};
 
+pub(super) const STALL: &str = "stall";
+
 /// The first timer ID of the prober. Lower IDs belong to the clients.
 pub(super) const PROBE_TIMER: u64 = 1 << 62;
 
@@ -240,7 +242,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
              outcome stays unknown at {nodes}. If it may wait forever, declare that with \
              `Test::may_block`"
         );
-        self.stall = Some(Violation::new("stall", detail));
+        self.stall = Some(Violation::new(STALL, detail));
         self.suspects.clear();
         self.begin_suspect(cx);
     }

@@ -10,7 +10,8 @@
 //! | awaiting, after the last pause | the same | the node is stuck |
 //! | pausing | the pause ends | another probe, with a fresh ID |
 //!
-//! A node that is down is skipped: after healing, only an operator stops one.
+//! A node that is down is skipped: after healing, only an operator stops one. All targets make one
+//! *round*, and `rounds` decides whether another follows.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -19,8 +20,9 @@ use transport::{NodeId, RequestId, RequestOutcome};
 
 use super::clients::REQUEST_TIMEOUT;
 use super::description::Description;
+use super::rounds::{Baseline, Next, Rounds};
 use super::scenario::PROBE_STREAM;
-use super::stalls::{FIRST_PAUSE, Repeating, Suspect, resembles};
+use super::stalls::{FIRST_PAUSE, Repeating, STALL, Suspect, resembles};
 use crate::{Simulated, Tape, Violation, WorkloadContext};
 
 pub(super) const STUCK_NODE: &str = "stuck-node";
@@ -50,6 +52,7 @@ pub(super) struct NodeProber<'a, P: Simulated, I, O> {
     pauses_max: u32,
     started_ns: u64,
     target_since_ns: u64,
+    pub(super) rounds: Rounds<'a>,
     pub(super) stuck: Option<Stuck>,
 }
 
@@ -67,10 +70,11 @@ struct Target {
 }
 
 impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
-    pub(super) const fn new(
+    pub(super) fn new(
         description: &'a Description<'a, P, I, O>,
         seed: u64,
         pauses_max: u32,
+        baseline: Baseline<'a>,
     ) -> Self {
         Self {
             description,
@@ -85,6 +89,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
             pauses_max,
             started_ns: 0,
             target_since_ns: 0,
+            rounds: Rounds::new(baseline, KINDS_MAX),
             stuck: None,
         }
     }
@@ -101,14 +106,9 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
             }
         }
 
-        for node in cx.nodes() {
-            self.targets.extend((0..self.kinds.len()).map(|kind| Target { node, kind }));
-        }
-        self.targets.reverse();
-
         self.started_ns = cx.now().as_nanos();
         cx.note("the clients are done, and each node is probed");
-        self.begin_target(cx);
+        self.begin_round(Duration::ZERO, cx);
     }
 
     pub(super) fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
@@ -124,8 +124,18 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
         outcome: &RequestOutcome<O>,
         cx: &mut WorkloadContext<'_, P>,
     ) {
+        let Some(&Target { kind, .. }) = self.targets.last() else {
+            return;
+        };
         match outcome {
-            RequestOutcome::Done(_) | RequestOutcome::NotExecuted => self.next_target(cx),
+            RequestOutcome::Done(_) => {
+                self.rounds.on_success(kind);
+                self.next_target(cx);
+            }
+            RequestOutcome::NotExecuted => {
+                self.rounds.on_rejection(kind);
+                self.next_target(cx);
+            }
             RequestOutcome::Unknown if self.is_awaiting && id.0 == self.last_id => {
                 self.on_unknown(cx)
             }
@@ -144,14 +154,40 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
 
     fn next_target(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.targets.pop();
-        self.begin_target(cx);
+        if self.targets.is_empty() {
+            let pauses_max = self.pauses_max + cx.sim.engine.patience_doublings();
+            match self.rounds.end_round(&self.kinds, pauses_max) {
+                Next::Done => {}
+                Next::RoundAfter(pause) => return self.begin_round(pause, cx),
+                Next::Stall(kind) => self.report_rejections(kind),
+            }
+        }
+        self.begin_target(Duration::ZERO, cx);
     }
 
-    fn begin_target(&mut self, cx: &mut WorkloadContext<'_, P>) {
+    fn report_rejections(&mut self, kind: usize) {
+        let detail = format!(
+            "every node rejects {}, retried for minutes after the faults, although such operations \
+             keep succeeding without faults. If that is intended, declare it with `Test::may_block`",
+            self.kinds[kind].input
+        );
+        let violation = Violation::new(STALL, detail);
+        self.stuck = Some(Stuck { since_ns: self.started_ns, violation });
+    }
+
+    fn begin_round(&mut self, pause: Duration, cx: &mut WorkloadContext<'_, P>) {
+        for node in cx.nodes() {
+            self.targets.extend((0..self.kinds.len()).map(|kind| Target { node, kind }));
+        }
+        self.targets.reverse();
+        self.begin_target(pause, cx);
+    }
+
+    fn begin_target(&mut self, pause: Duration, cx: &mut WorkloadContext<'_, P>) {
         self.id_floor = self.last_id;
         self.pauses = 0;
         self.target_since_ns = cx.now().as_nanos();
-        self.pause(Duration::ZERO, cx);
+        self.pause(pause, cx);
 
         // Probing is bounded, and its time does not count against the limit of `progress`.
         let elapsed_ns = cx.now().as_nanos() - self.started_ns;
@@ -187,7 +223,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
         let violation = Violation::new(STUCK_NODE, detail);
         self.stuck = Some(Stuck { since_ns: self.target_since_ns, violation });
         self.targets.clear();
-        self.begin_target(cx);
+        self.begin_target(Duration::ZERO, cx);
     }
 
     fn pause(&mut self, length: Duration, cx: &mut WorkloadContext<'_, P>) {
@@ -199,13 +235,23 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
     /// Generates another request of a kind. If the printed input has letters that never repeat,
     /// the same choices must suffice.
     fn repeat(&mut self, kind: usize) -> Option<P::Request> {
+        if !self.rounds.is_first() {
+            for _ in 0..SAMPLES {
+                if let Some((input, request)) = self.generate(&mut Vec::new())
+                    && resembles(&input, &self.kinds[kind].input)
+                {
+                    return Some(request);
+                }
+            }
+        }
+
         let mut choices = self.kinds[kind].choices.clone();
         for sample in 1..=SAMPLES {
             if let Some((input, request)) = self.generate(&mut choices)
                 && (resembles(&input, &self.kinds[kind].input) || sample == SAMPLES)
             {
                 // A violation quotes the first probe, because the trace omits the last ones.
-                if self.pauses == 0 {
+                if self.pauses == 0 && self.rounds.is_first() {
                     self.kinds[kind].input = input;
                 }
                 return Some(request);

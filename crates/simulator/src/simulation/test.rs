@@ -1,5 +1,6 @@
 //! `Test`: a campaign with its specification, which simulates, minimizes and replays.
 
+use std::cell::OnceCell;
 use std::fmt::{self, Debug};
 use std::ops::Range;
 
@@ -28,6 +29,8 @@ pub struct Test<'a, P: Simulated, M: Model, S = ()> {
     pub(super) campaign: Campaign<'a, P, S>,
     pub(super) model: &'a M,
     pub(super) description: Description<'a, P, M::Input, M::Output>,
+    /// The result of the baseline, once a run has needed it: see `rounds`.
+    pub(super) dependable: OnceCell<Vec<String>>,
 }
 
 impl<'a, P, M, S> Test<'a, P, M, S>
@@ -104,6 +107,9 @@ where
             run.map(|run| (run, drawing))
         };
         let (mut run, mut drawing) = draw(None)?;
+        if self.runner().measure_baseline_for(&run)? {
+            (run, drawing) = draw(None)?;
+        }
         run.notes.nondeterministic_seed = is_nondeterministic.then_some(scenario.seed);
 
         if run.outcome.violation.is_some() || !self.campaign.has_callbacks() {
@@ -175,11 +181,12 @@ where
     }
 
     fn runner(&self) -> Runner<'_, P, M, S> {
-        let Self { campaign, model, description } = self;
+        let Self { campaign, model, description, dependable } = self;
         Runner {
             campaign,
             model,
             description,
+            dependable,
             patience: Patience::FULL,
             explains: true,
             classifies: false,

@@ -15,6 +15,7 @@ mod outages;
 mod plans;
 mod record;
 mod register;
+mod rejections;
 mod replays;
 mod rules;
 mod shrinking;
