@@ -20,6 +20,9 @@
 //!   replaces another.
 //! - `fork`: a copy of all or most directories starts as a second cluster.
 //! - `import`: a backup of a database bootstraps a new cluster, whose nodes are added at once.
+//!
+//! One run in eight is a *migration*, which keeps replacing and restarting a single server. A new
+//! node is then the sole member within a second of its start, with no peer to tell it about its cluster.
 
 use std::time::Duration;
 
@@ -39,6 +42,9 @@ pub(crate) const RECOVERY_MAX: Duration = Duration::from_secs(60);
 /// Hosts beyond the size of the cluster: for a join, and for a copy of three nodes.
 const SPARE_HOSTS: u32 = 1;
 const COPY_HOSTS: u32 = 3;
+
+const RUNS_PER_MIGRATION: u64 = 8;
+const MIGRATION: [Action; 2] = [Action::Replace, Action::Restart];
 
 /// The cluster of one run, and the actions that are enabled.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -88,6 +94,8 @@ pub(crate) enum Action {
     Replace,
     ReuseAddress,
     Restore,
+    /// A kill without downtime, which only a migration has.
+    Restart,
 }
 
 impl Action {
@@ -130,7 +138,7 @@ impl Plan {
         let sizes =
             [(3, 0), (3, 0), (3, 0), (3, 1), (3, 2), (3, 4), (1, 2), (1, 2), (1, 0), (2, 1)];
         let (initial_members, added_members) = pick(choices, &sizes);
-        Self {
+        let plan = Self {
             by_name: choices.choose(2) == 1,
             initial_members,
             added_members,
@@ -141,7 +149,15 @@ impl Plan {
             election_timeout_ms: pick(choices, &[500, 500, 300]),
             snapshot_entries: pick(choices, &[1_000, 40, 8]),
             sequence: None,
-        }
+        };
+        if choices.choose(RUNS_PER_MIGRATION) == 1 { plan.into_migration(choices) } else { plan }
+    }
+
+    /// A single server that keeps being replaced and restarted, with few other actions.
+    fn into_migration(mut self, choices: &mut dyn Choose) -> Self {
+        self.actions.retain(|action| !MIGRATION.contains(action) && choices.choose(4) == 1);
+        self.actions.extend(MIGRATION);
+        Self { initial_members: 1, added_members: 0, states_cluster_id: true, ..self }
     }
 
     pub(crate) const fn of(sequence: Sequence) -> Self {

@@ -29,6 +29,10 @@ impl OperatorContext<'_, '_> {
 
         match action {
             Action::Stop | Action::Kill => self.stop(host, action == Action::Stop),
+            Action::Restart => {
+                self.env.note(format!("the operator restarts {host}"));
+                self.kill(host);
+            }
             Action::FillDisk => self.fill_disk(host),
             Action::DelayHandshake => self.delay_handshake(host),
             Action::Join if is_founded || by_name => drop(self.join(cluster)),
