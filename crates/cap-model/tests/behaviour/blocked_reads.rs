@@ -1,8 +1,10 @@
 //! Local reads that wait for a write in progress, as in CRAQ and Hermes, are not available.
 
+use cap_model::RegisterReply;
 use cap_model::pacelc::{PartitionChoice, classify};
-use cap_model::{RegisterReply, RegisterSubject};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
+
+use crate::store::register;
 
 /// One of two replicas. A write locks its node until the peer has the value.
 #[derive(Clone)]
@@ -20,10 +22,7 @@ enum Message {
 }
 
 impl Process for Replica {
-    type Message = Message;
-    type Request = (RequestId, Option<i64>);
-    type Event = (RequestId, RegisterReply);
-    type Record = ();
+    store_types!(Message);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -56,13 +55,12 @@ impl Process for Replica {
 
 #[test]
 fn reads_behind_a_stuck_write_are_unavailable() {
-    let subject = RegisterSubject::new(
-        2,
-        |node| Replica { peer: NodeId(1 - node.0), value: 0, writes: 0, reads: Vec::new() },
-        |id, value| (id, Some(value)),
-        |id| (id, None),
-        |event| Some(*event),
-    );
+    let subject = register(2, |node| Replica {
+        peer: NodeId(1 - node.0),
+        value: 0,
+        writes: 0,
+        reads: Vec::new(),
+    });
     let derivation = classify(&subject.serving(|side| side.len() == 2)).unwrap();
 
     let read = &derivation.claims[1];

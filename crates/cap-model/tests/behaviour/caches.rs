@@ -10,6 +10,8 @@ use cap_model::{
 };
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
+use crate::store::register;
+
 const PRIMARY: NodeId = NodeId(0);
 const BACKUP: NodeId = NodeId(1);
 
@@ -28,10 +30,7 @@ struct Node {
 type Message = (RequestId, Option<i64>);
 
 impl Process for Node {
-    type Message = Message;
-    type Request = (RequestId, Option<i64>);
-    type Event = (RequestId, RegisterReply);
-    type Record = ();
+    store_types!(Message);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match (self.id, input) {
@@ -80,8 +79,7 @@ fn subject(uses_cache: bool) -> RegisterSubject<Node> {
 
 fn caching_for(lifetime: Duration) -> RegisterSubject<Node> {
     let node = move |id| Node { id, lifetime, cached_at: Time::ZERO, value: None, pending: None };
-    RegisterSubject::new(2, node, |id, value| (id, Some(value)), |id| (id, None), |it| Some(*it))
-        .serving(|side| side.contains(PRIMARY))
+    register(2, node).serving(|side| side.contains(PRIMARY))
 }
 
 #[test]

@@ -10,6 +10,8 @@ use cap_model::{
 };
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
+use crate::store::register;
+
 const PRIMARY: NodeId = NodeId(0);
 const STANDBY: NodeId = NodeId(1);
 const SECOND: Duration = Duration::from_secs(1);
@@ -96,10 +98,7 @@ impl Node {
 }
 
 impl Process for Node {
-    type Message = Message;
-    type Request = (RequestId, Option<i64>);
-    type Event = (RequestId, RegisterReply);
-    type Record = ();
+    store_types!(Message);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let Rules { detector, timeout, lease, .. } = self.rules;
@@ -158,9 +157,7 @@ fn cluster(nodes: u32, rules: Rules) -> RegisterSubject<Node> {
         stages: 0,
         is_promoted: false,
     };
-    let write = |id, value| (id, Some(value));
-    RegisterSubject::new(nodes, node, write, |id| (id, None), |event| Some(*event))
-        .serving(|side| side.contains(PRIMARY) && side.contains(STANDBY))
+    register(nodes, node).serving(|side| side.contains(PRIMARY) && side.contains(STANDBY))
 }
 
 fn assert_splits_the_brain(rules: Rules) {

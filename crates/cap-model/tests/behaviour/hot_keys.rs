@@ -7,6 +7,8 @@ use cap_model::{
 };
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
+use crate::store::register;
+
 const PRIMARY: NodeId = NodeId(0);
 
 /// The access that fills the cache of a backup.
@@ -65,10 +67,7 @@ impl Node {
 }
 
 impl Process for Node {
-    type Message = Message;
-    type Request = (RequestId, Option<i64>);
-    type Event = (RequestId, RegisterReply);
-    type Record = ();
+    store_types!(Message);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -121,8 +120,7 @@ fn subject(fill: Fill, is_write_once: bool) -> RegisterSubject<Node> {
         let fill = if id == NodeId(1) { fill } else { Fill::Never };
         Node { id, fill, is_write_once, value: None, reads: 0, hits: 0 }
     };
-    RegisterSubject::new(3, node, |id, value| (id, Some(value)), |id| (id, None), |it| Some(*it))
-        .serving(|side| side.contains(PRIMARY))
+    register(3, node).serving(|side| side.contains(PRIMARY))
 }
 
 /// Asserts what `classify`, `refute`, `bounded_delay` and `measure` report.

@@ -2,6 +2,8 @@
 
 #[path = "../common/protocols.rs"]
 mod protocols;
+#[macro_use]
+mod store;
 
 mod blocked_reads;
 mod caches;

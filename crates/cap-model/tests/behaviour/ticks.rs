@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use cap_model::measure::Consistency;
 use cap_model::pacelc::{PartitionChoice, classify};
-use cap_model::{Adversary, RegisterReply, RegisterSubject, Settings, Shape, Side};
+use cap_model::{Adversary, RegisterReply, Settings, Shape, Side};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
+
+use crate::store::register;
 
 const PRIMARY: NodeId = NodeId(0);
 const STANDBY: NodeId = NodeId(1);
@@ -75,10 +77,7 @@ impl Node {
 }
 
 impl Process for Node {
-    type Message = Message;
-    type Request = (RequestId, Option<i64>);
-    type Event = (RequestId, RegisterReply);
-    type Record = ();
+    store_types!(Message);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -117,9 +116,8 @@ impl Process for Node {
 /// Asserts what `classify` reports, and `measure` in a split and in a partial partition.
 fn assert_stale(rules: Rules, is_stale: bool) {
     let node = move |id| Node { id, rules, value: 0, misses: 0, tick_at: None };
-    let write = |id, value| (id, Some(value));
-    let subject = RegisterSubject::new(3, node, write, |id| (id, None), |event| Some(*event))
-        .serving(|side| side.contains(PRIMARY) && side.contains(STANDBY));
+    let subject =
+        register(3, node).serving(|side| side.contains(PRIMARY) && side.contains(STANDBY));
 
     let [write, read] = classify(&subject).unwrap().claims;
     let is_consistent = read.partition.choice() == PartitionChoice::Consistency;

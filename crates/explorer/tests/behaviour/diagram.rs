@@ -1,10 +1,9 @@
 //! Space-time diagrams: the process's descriptions, and the alternatives at each step.
 
-use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{Explored, Explorer, Requests};
-use transport::{Context, Describe, Input, NodeId, Process, Recover, Stored, Summary, Time};
+use transport::{Context, Describe, Input, NodeId, Process, Summary, Time};
 
 /// A token ring. The holder works, and passes the token on after a second.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -14,10 +13,7 @@ struct Station {
 }
 
 impl Process for Station {
-    type Message = &'static str;
-    type Request = ();
-    type Event = u32;
-    type Record = ();
+    process_items! { Message = &'static str; Event = u32; deadline = works_until; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -33,22 +29,13 @@ impl Process for Station {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        self.works_until
-    }
 }
 
-impl Recover for Station {
-    type Config = u32;
-    type Error = Infallible;
-
-    fn recover(id: &u32, records: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        // Deliberate bug: recovery ignores that the token was passed on.
-        let works_until = (!records.is_empty()).then_some(Time::MAX);
-        Ok(Self { id: *id, works_until })
-    }
-}
+recover!(Station, u32, |id, records| {
+    // Deliberate bug: recovery ignores that the token was passed on.
+    let works_until = (!records.is_empty()).then_some(Time::MAX);
+    Self { id: *id, works_until }
+});
 
 impl Describe for Station {
     fn request(_: &()) -> String {

@@ -1,11 +1,10 @@
 //! Timeouts under the default budget, with a failover that splits the brain
 //! (fly-apps/postgres-flex#55).
 
-use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{Explorer, Requests, StopReason};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process, Time};
 
 const PRIMARY: NodeId = NodeId(0);
 const STANDBY: NodeId = NodeId(1);
@@ -22,10 +21,7 @@ struct Node {
 }
 
 impl Process for Node {
-    type Message = ();
-    type Request = ();
-    type Event = ();
-    type Record = ();
+    process_items! { deadline = due; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -40,20 +36,9 @@ impl Process for Node {
         }
         self.due = Some(cx.now() + INTERVAL);
     }
-
-    fn deadline(&self) -> Option<Time> {
-        self.due
-    }
 }
 
-impl Recover for Node {
-    type Config = (NodeId, u16);
-    type Error = Infallible;
-
-    fn recover(&(id, misses_max): &(NodeId, u16), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { id, misses: 0, misses_max, due: None })
-    }
-}
+recover!(Node, (NodeId, u16), |&(id, misses_max), _| Self { id, misses: 0, misses_max, due: None });
 
 fn failover(misses_max: u16) -> Explorer<Node, Requests<()>> {
     failover_with_writes(misses_max, 0)

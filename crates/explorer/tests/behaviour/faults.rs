@@ -1,10 +1,9 @@
 //! Slow disks, crashes, timeouts and duplicates: each exposes a process that mishandles it.
 
-use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{Cause, Explored, Explorer, Requests, View};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process, Time};
 
 /// Counts requests, and responds with the count.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -29,10 +28,7 @@ const CORRECT: Config =
     Config { responds_early: false, responds_late: false, forwards: false, doubles: false };
 
 impl Process for Counter {
-    type Message = ();
-    type Request = ();
-    type Event = u64;
-    type Record = ();
+    process_items! { Event = u64; deadline = respond_at; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -57,20 +53,13 @@ impl Process for Counter {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        self.respond_at
-    }
 }
 
-impl Recover for Counter {
-    type Config = Config;
-    type Error = Infallible;
-
-    fn recover(config: &Config, records: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { config: *config, count: records.len() as u64, respond_at: None })
-    }
-}
+recover!(Counter, Config, |config, records| Self {
+    config: *config,
+    count: records.len() as u64,
+    respond_at: None
+});
 
 /// Clients that track the highest acknowledged count.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -1,10 +1,9 @@
 //! Livelocks, and `at_rest` properties that no trace reaches.
 
-use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{Explored, Explorer, Requests};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process, Time};
 
 /// A ping-pong node. With a timer, it stops replying 60 seconds after a request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -16,10 +15,7 @@ struct PingPong {
 }
 
 impl Process for PingPong {
-    type Message = ();
-    type Request = ();
-    type Event = ();
-    type Record = ();
+    process_items! { deadline = stops_at; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -33,23 +29,14 @@ impl Process for PingPong {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        self.stops_at
-    }
 }
 
-impl Recover for PingPong {
-    type Config = (NodeId, bool);
-    type Error = Infallible;
-
-    fn recover(
-        &(other, has_timer): &(NodeId, bool),
-        _: Vec<Stored<()>>,
-    ) -> Result<Self, Infallible> {
-        Ok(Self { other, has_timer, stops_at: None, is_stopped: false })
-    }
-}
+recover!(PingPong, (NodeId, bool), |&(other, has_timer), _| Self {
+    other,
+    has_timer,
+    stops_at: None,
+    is_stopped: false
+});
 
 fn explore(has_timer: bool, wakes: u8, losses: u8) -> Explored<PingPong> {
     let clients = Requests::new([(NodeId(0), ())]);

@@ -1,5 +1,8 @@
 //! Behaviour tests of the model checker, each with a small process.
 
+#[macro_use]
+mod process;
+
 #[cfg(feature = "checker")]
 mod diagram;
 mod failover;

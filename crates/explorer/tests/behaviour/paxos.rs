@@ -2,11 +2,10 @@
 //! servers, clients and history give the same number of states there. A message that its receiver
 //! ignores stays in flight in both tools.
 
-use core::convert::Infallible;
 use std::collections::{BTreeMap, BTreeSet};
 
 use explorer::{Clients, Explored, Explorer};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process};
 
 const SERVERS: u32 = 3;
 const MAJORITY: usize = 2;
@@ -117,10 +116,7 @@ enum HistoryEvent {
 }
 
 impl Process for Node {
-    type Message = Message;
-    type Request = ();
-    type Event = HistoryEvent;
-    type Record = ();
+    process_items! { Message = Message; Event = HistoryEvent; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match (self, input) {
@@ -149,31 +145,20 @@ impl Process for Node {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Node {
-    type Config = NodeId;
-    type Error = Infallible;
-
-    fn recover(&id: &NodeId, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(match id {
-            NodeId(SERVERS..) => Self::Client { id, responses: 0 },
-            NodeId(_) => Self::Server(Server {
-                id,
-                ballot: (0, NodeId(0)),
-                proposal: None,
-                promises: BTreeMap::new(),
-                acceptors: BTreeSet::new(),
-                accepted: None,
-                is_decided: false,
-            }),
-        })
-    }
-}
+recover!(Node, NodeId, |&id, _| match id {
+    NodeId(SERVERS..) => Self::Client { id, responses: 0 },
+    NodeId(_) => Self::Server(Server {
+        id,
+        ballot: (0, NodeId(0)),
+        proposal: None,
+        promises: BTreeMap::new(),
+        acceptors: BTreeSet::new(),
+        accepted: None,
+        is_decided: false,
+    }),
+});
 
 /// The number of operations that each other client had completed at the invocation, and the result.
 type Operation = (BTreeMap<NodeId, usize>, Option<HistoryEvent>);

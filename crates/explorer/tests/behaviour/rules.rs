@@ -1,7 +1,5 @@
 //! Property checking, search termination, and invalid models.
 
-use core::convert::Infallible;
-
 use explorer::{Clients, ExploreError, Explorer, Network, Requests, StopReason};
 use transport::environment::GateError;
 use transport::{Context, Effect, Input, NodeId, Process, Recover, Stored, Time, Token};
@@ -14,10 +12,7 @@ struct MaxGossip {
 }
 
 impl Process for MaxGossip {
-    type Message = u64;
-    type Request = u64;
-    type Event = u64;
-    type Record = ();
+    process_items! { Message = u64; Request = u64; Event = u64; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Message { message: value, .. } | Input::Request(value) = input
@@ -28,20 +23,9 @@ impl Process for MaxGossip {
             cx.emit(value);
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for MaxGossip {
-    type Config = u32;
-    type Error = Infallible;
-
-    fn recover(&nodes: &u32, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { nodes, value: 0 })
-    }
-}
+recover!(MaxGossip, u32, |&nodes, _| Self { nodes, value: 0 });
 
 type Numbers = Requests<u64>;
 
@@ -140,30 +124,16 @@ impl Clients<Echo> for EchoClient {
 struct Echo;
 
 impl Process for Echo {
-    type Message = ();
-    type Request = u64;
-    type Event = u64;
-    type Record = ();
+    process_items! { Request = u64; Event = u64; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Request(number) = input {
             cx.emit(number);
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Echo {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self)
-    }
-}
+recover!(Echo, (), |(), _| Self);
 
 #[test]
 fn unreachable_sometimes_property_is_reported() {

@@ -1,10 +1,8 @@
 //! `Explorer::linearizable`, panics and notes, with a register on a primary and a backup.
 
-use std::convert::Infallible;
-
 use explorer::{Explored, Explorer, Specification};
 use transport::RequestOutcome::{self, Done, NotExecuted};
-use transport::{Context, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time};
+use transport::{Context, FinalEvent, Input, NodeId, Process, RequestId};
 
 const PRIMARY: NodeId = NodeId(0);
 const BACKUP: NodeId = NodeId(1);
@@ -37,11 +35,13 @@ impl FinalEvent for Response {
 }
 
 impl Process for Register {
-    type Message = (RequestId, u8);
-    /// A value to write, or `None` for a read.
-    type Request = (RequestId, Option<u8>);
-    type Event = Response;
-    type Record = u8;
+    // A request has a value to write, or `None` for a read.
+    process_items! {
+        Message = (RequestId, u8);
+        Request = (RequestId, Option<u8>);
+        Event = Response;
+        Record = u8;
+    }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -72,21 +72,12 @@ impl Process for Register {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Register {
-    type Config = Mode;
-    type Error = Infallible;
-
-    fn recover(mode: &Mode, log: Vec<Stored<u8>>) -> Result<Self, Infallible> {
-        assert!(*mode != Mode::PanicsInRecovery || log.is_empty(), "in recovery");
-        Ok(Self { mode: *mode, value: log.last().map_or(0, |stored| stored.record) })
-    }
-}
+recover!(Register, Mode, |mode, log| {
+    assert!(*mode != Mode::PanicsInRecovery || log.is_empty(), "in recovery");
+    Self { mode: *mode, value: log.last().map_or(0, |stored| stored.record) }
+});
 
 fn explore(mode: Mode, reader: NodeId) -> Explored<Register> {
     let model = Specification::new(0, |value: &mut u8, write: &Option<u8>| {

@@ -1,10 +1,9 @@
 //! Pauses, nondeterministic choices and initial records.
 
-use core::convert::Infallible;
 use core::time::Duration;
 
 use explorer::{ExploreError, Explored, Explorer, Requests};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process, Time};
 
 /// Grants a lock for ten seconds, and checks its clock on each request. The bug: holders never
 /// release it.
@@ -21,10 +20,7 @@ enum LockMessage {
 }
 
 impl Process for Lock {
-    type Message = LockMessage;
-    type Request = ();
-    type Event = ();
-    type Record = ();
+    process_items! { Message = LockMessage; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -39,20 +35,9 @@ impl Process for Lock {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Lock {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { leased_until: Time::ZERO, holds: false })
-    }
-}
+recover!(Lock, (), |(), _| Self { leased_until: Time::ZERO, holds: false });
 
 fn lock() -> Explorer<Lock, Requests<()>> {
     let clients = Requests::new([1, 2].map(|node| (NodeId(node), ())));
@@ -119,10 +104,7 @@ impl Chooser {
 }
 
 impl Process for Chooser {
-    type Message = ();
-    type Request = ();
-    type Event = u64;
-    type Record = ();
+    process_items! { Event = u64; deadline = deadline; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match (input, self.draw) {
@@ -152,20 +134,9 @@ impl Process for Chooser {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        self.deadline
-    }
 }
 
-impl Recover for Chooser {
-    type Config = Draw;
-    type Error = Infallible;
-
-    fn recover(draw: &Draw, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { draw: *draw, chosen: 0, deadline: None })
-    }
-}
+recover!(Chooser, Draw, |draw, _| Self { draw: *draw, chosen: 0, deadline: None });
 
 fn choosing(draw: Draw) -> Explorer<Chooser, Requests<()>> {
     let clients = Requests::new([(NodeId(0), ())]);
@@ -218,10 +189,7 @@ fn timeout_behind_earlier_timer_has_site_and_remedy() {
 struct WordLog(Vec<&'static str>);
 
 impl Process for WordLog {
-    type Message = ();
-    type Request = &'static str;
-    type Event = ();
-    type Record = &'static str;
+    process_items! { Request = &'static str; Record = &'static str; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Request(word) = input {
@@ -229,20 +197,11 @@ impl Process for WordLog {
             cx.persist(word);
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for WordLog {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), records: Vec<Stored<&'static str>>) -> Result<Self, Infallible> {
-        Ok(Self(records.into_iter().map(|stored| stored.record).collect()))
-    }
-}
+recover!(WordLog, (), |(), records| Self(
+    records.into_iter().map(|stored| stored.record).collect()
+));
 
 #[test]
 fn search_starts_from_initial_records() {

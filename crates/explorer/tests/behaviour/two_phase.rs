@@ -2,11 +2,10 @@
 //! agree on the state counts of `TwoPhase.tla`, so they must match here. Their depth counts states,
 //! whereas this crate's counts steps.
 
-use core::convert::Infallible;
 use std::collections::BTreeSet;
 
 use explorer::{Clients, Explored, Explorer, Network};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process};
 
 const MANAGER: NodeId = NodeId(0);
 
@@ -65,10 +64,7 @@ impl Node {
 }
 
 impl Process for Node {
-    type Message = Message;
-    type Request = Action;
-    type Event = ();
-    type Record = ();
+    process_items! { Message = Message; Request = Action; }
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if self.id == MANAGER {
@@ -89,20 +85,14 @@ impl Process for Node {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Node {
-    type Config = (NodeId, u32);
-    type Error = Infallible;
-
-    fn recover(&(id, resources): &(NodeId, u32), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { id, resources, phase: Phase::Working, prepared: BTreeSet::new() })
-    }
-}
+recover!(Node, (NodeId, u32), |&(id, resources), _| Self {
+    id,
+    resources,
+    phase: Phase::Working,
+    prepared: BTreeSet::new()
+});
 
 /// Clients that keep every action of the specification enabled at all times.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]

@@ -1,9 +1,7 @@
 //! Models that do not test what they ask for: each is an error or inconclusive.
 
-use core::convert::Infallible;
-
 use explorer::{ExploreError, Explorer, Network, Requests};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+use transport::{Context, Input, NodeId, Process};
 
 /// Sends each request to node 1, which counts it. It has no timer, and at most an event at its start.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -13,10 +11,7 @@ struct Node {
 }
 
 impl Process for Node {
-    type Message = ();
-    type Request = ();
-    type Event = ();
-    type Record = ();
+    process_items! {}
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
@@ -26,20 +21,9 @@ impl Process for Node {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Node {
-    type Config = bool;
-    type Error = Infallible;
-
-    fn recover(&greets: &bool, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { greets, count: 0 })
-    }
-}
+recover!(Node, bool, |&greets, _| Self { greets, count: 0 });
 
 type Model = Explorer<Node, Requests<()>>;
 

@@ -1,9 +1,7 @@
 //! Bug injection: safety checks disabled one at a time.
 
-use core::convert::Infallible;
-
 use explorer::{Explorer, Requests, weaken};
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, weakness};
+use transport::{Context, Input, NodeId, Process, weakness};
 
 /// A ticket office with one seat. Three safety checks prevent a second sale.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -18,10 +16,7 @@ enum Order {
 }
 
 impl Process for Office {
-    type Message = ();
-    type Request = Order;
-    type Event = ();
-    type Record = ();
+    process_items! { Request = Order; }
 
     fn step(&mut self, input: Input<Self>, _: &mut Context<'_, Self>) {
         match input {
@@ -37,20 +32,9 @@ impl Process for Office {
             _ => {}
         }
     }
-
-    fn deadline(&self) -> Option<Time> {
-        None
-    }
 }
 
-impl Recover for Office {
-    type Config = ();
-    type Error = Infallible;
-
-    fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
-        Ok(Self { sold: 0 })
-    }
-}
+recover!(Office, (), |(), _| Self { sold: 0 });
 
 #[test]
 fn weaken_reports_effect_of_each_bug() {
