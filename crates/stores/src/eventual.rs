@@ -2,10 +2,11 @@
 //!
 //! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
 //!
-//! Every node is a full replica, and responds as soon as the result is durable on its own disk. It
-//! never waits for another node, so it stays available in any partition. Concurrent writes are kept
-//! as *siblings* until a client that has seen them writes again. The design follows Dynamo
-//! (DeCandia et al., SOSP 2007), without partitioning, quorums or hinted handoff.
+//! Every node is a full replica, and responds as soon as the result is durable on its own disk. After
+//! the [first start](#the-first-start) it never waits for another node, so it stays available in any
+//! partition. Concurrent writes are kept as *siblings* until a client that has seen them writes
+//! again. The design follows Dynamo (DeCandia et al., SOSP 2007), without partitioning, quorums or
+//! hinted handoff.
 //!
 //! The store is **not** linearizable or sequentially consistent: a read on another node may be
 //! stale. It has no transactions, last-writer-wins resolution or membership changes. For
@@ -78,12 +79,24 @@
 //! therefore never reused: if a crash erases its record, nobody has seen it. Of the rejections,
 //! only `DiskLost` waits.
 //!
-//! A node whose disk was *wiped* must return under a new ID in a new cluster, because peers still
-//! hold its old dots. If it returns under its old ID, it rejects writes as soon as it receives one
+//! # The first start
+//!
+//! A node with an empty log runs the [founding handshake](transport::founding), so the first start
+//! needs all members. Until then it rejects requests with [`Refusal::Founding`], and
+//! [`EventualStore::founding`] names the members that are missing. With another member list,
+//! recovery fails with [`RecoverError::OtherMembers`].
+//!
+//! # Storage loss
+//!
+//! A node that starts empty in an existing cluster stays out, because peers still hold its old dots.
+//! It emits [`Event::DiskLost`], rejects all requests, and counts as down, so nothing is purged.
+//! Mount its disk and restart it. If the disk is gone, copy the keys to a new cluster.
+//!
+//! **Never start a node from an old copy of its disk.** It rejects writes only once it receives one
 //! of its own writes that it has no record of, or a different value for one of its dots. A peer
 //! that sees one dot with two values logs a warning (`dot-reused`), and sends its value to that
 //! node. Writes that the node accepts before this may be lost, or replace its earlier ones. The
-//! loss stays undetected if the node overwrites all its earlier writes before its first exchange.
+//! rollback stays undetected if the node overwrites all its lost writes before its first exchange.
 //!
 //! # Deletes
 //!
@@ -173,6 +186,8 @@ mod fingerprint;
 mod fit;
 
 mod formats;
+
+mod founding;
 
 mod in_flight;
 

@@ -36,8 +36,8 @@
 //! Each incarnation and each stored version is one record. A checkpoint replaces the records when
 //! they exceed both the size of the state and `checkpoint_bytes_min`, or when the state has shrunk
 //! to half of the last checkpoint. Write amplification is therefore at most three, and so is the
-//! ratio of log to state between checkpoints. A state larger than one message is checkpointed in
-//! several records.
+//! ratio of log to state between checkpoints. A checkpoint has several records if the state is
+//! larger than one message, or belongs to the strong store.
 //!
 //! Each store can read the log of the other:
 //!

@@ -44,16 +44,24 @@
 //! 3. *A request without effect is rejected.* This covers a read that times out, and a write that
 //!    times out in phase 1. In phase 2 the outcome of a write is unknown.
 //!
+//! # The first start
+//!
+//! A node with an empty log runs the [founding handshake](transport::founding), so the first start
+//! needs all members. Requests wait for it, and [`Store::founding`] names the members that are
+//! missing. The log then records the members and their quorums. They cannot change: with others,
+//! recovery fails with [`RecoverError::OtherMembers`].
+//!
 //! # Storage loss
 //!
 //! A node that has lost its storage would report keys as absent, so a read quorum that includes it
-//! could miss an acknowledged write (palantir/atlasdb#1504). Restart such a node with
-//! [`Config::replaces_lost_disk`]. It then copies the versions of every other member before it
-//! participates, so all of them must be up.
+//! could miss an acknowledged write (palantir/atlasdb#1504). A node that starts empty in an
+//! existing cluster therefore stays out: it emits [`Event::DiskLost`], and rejects requests. Mount
+//! its disk, or restart it with [`Config::replaces_lost_disk`]. It then copies the versions of every
+//! other member before it participates, so all of them must be up.
 //!
-//! **Never start a node from an old copy of its disk, or empty without the setting.** It serves
-//! stale data until it receives a version of its own that it lacks. It then rejects requests, and
-//! emits [`Event::DiskLost`]. After a restart with the setting, it drops its versions and rejoins.
+//! **Never start a node from an old copy of its disk.** It serves stale data until it receives a
+//! version of its own that it lacks, and only then stays out. After a restart with the setting, it
+//! drops its versions and rejoins.
 //!
 //! On `runtime`, the peers must expect the new disk:
 //!
@@ -93,6 +101,8 @@ mod config;
 pub use config::{Config, Intersecting};
 
 mod display;
+
+mod founding;
 
 pub mod invariants;
 

@@ -135,8 +135,8 @@ impl EventualStore {
         }
     }
 
-    /// Detects storage loss: a peer has one of this node's writes that is missing here, or one dot
-    /// has two values.
+    /// Detects an old copy of the disk: a peer has one of this node's writes that is missing here,
+    /// or one dot has two values.
     fn detect_lost_disk(&mut self, peer: NodeId, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         let slot = self.config.slot();
         let held = self.table.get(&item.key);
@@ -183,7 +183,7 @@ impl EventualStore {
         };
 
         let text = format_args!(
-            "write {} of {node} to the key \"{}\" has two values, and one is lost: the storage of {node} was wiped or rolled back",
+            "write {} of {node} to the key \"{}\" has two values, and one is lost: the storage of {node} was rolled back",
             dot.number(),
             key.escape_ascii()
         );

@@ -164,7 +164,8 @@
 //!
 //! # Lost storage
 //!
-//! A node whose storage was wiped or rolled back cannot rejoin. It emits
+//! The [first start](super#the-first-start) needs all members, and a node that later starts with an
+//! empty log [stays out](super#storage-loss). A node that starts from an old copy of its disk emits
 //! [`DiskLost`](super::Event::DiskLost) and rejects writes when a peer's versions show
 //!
 //! - more writes of a key by this node than it has recorded, or
@@ -173,13 +174,13 @@
 //! That usually takes one exchange. Until then the node acknowledges updates that may be lost, or
 //! that replace its earlier ones. Until it has caught up, sessions may read stale values there.
 //!
-//! The loss is **not detected** if every key that the node had written is purged. It also goes
-//! undetected if, before its first exchange, the node writes each of its former keys more often
-//! than it did before the loss, or equally often if its last write had already been replaced.
+//! The rollback is **not detected** if every key that the node wrote after the copy is purged. It
+//! also goes undetected if, before its first exchange, the node writes each of those keys more often
+//! than it had since the copy, or equally often if its last write had already been replaced.
 //!
 //! # Data from earlier releases
 //!
-//! The store runs at *cluster version 1* from its first step, even if other members are down.
+//! The store runs at *cluster version 1* from its first step.
 //! Version 0 had no read contexts, resets or oversized values, and never dropped a dependency.
 //! Logs and session tokens stored by any release remain valid, with these limits:
 //!

@@ -10,6 +10,8 @@ use super::{Members, Timestamp, Version};
 
 /// Upper bound on a message's overhead: an operation ID, a timestamp, tags and lengths.
 pub(super) const OVERHEAD_BYTES: usize = 64;
+/// An upper bound on the encoded size of a node ID.
+const MEMBER_BYTES_MAX: usize = 5;
 
 const DEFAULT_LIMITS: Limits = Limits {
     keys_max: 65_536,
@@ -240,7 +242,9 @@ impl<Q> Config<Q> {
     #[must_use]
     pub const fn record_bytes_max(&self) -> usize {
         // A page ends when it reaches the maximum message size.
-        self.frame_bytes_max().saturating_mul(2)
+        let page = self.frame_bytes_max().saturating_mul(2);
+        let membership = OVERHEAD_BYTES + self.members.len() * MEMBER_BYTES_MAX;
+        if page > membership { page } else { membership }
     }
 
     /// Sets the minimum log size that triggers a checkpoint. If the state is larger than this, its

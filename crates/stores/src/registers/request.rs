@@ -94,13 +94,13 @@ pub enum Event {
         /// The request.
         id: RequestId,
     },
-    /// A warning, emitted once by the strong store: a peer has a version that this node wrote but
-    /// no longer has, so this node's storage was lost or rolled back. The node rejects requests
-    /// from now on. The event waits until that status is durable, so a restart keeps it.
+    /// A warning, emitted once by the strong store: this node's storage was lost or rolled back. Its
+    /// log is empty although the cluster exists, or a peer has a version that this node wrote but no
+    /// longer has. The node rejects requests from now on, also after a restart with the same log.
     DiskLost {
         /// The peer.
         peer: NodeId,
-        /// The key of the version.
+        /// The key of the version. It is empty if the log is.
         key: Bytes,
     },
 }
@@ -175,9 +175,14 @@ pub enum Refusal {
     #[error("this node has lost its disk and is still rejoining")]
     Rejoining,
     /// This node has detected an undeclared loss of storage: see [`Event::DiskLost`].
-    #[error("this node has lost its disk and does not participate")]
+    #[error("this node has lost its disk: mount that disk, or restart with replaces_lost_disk")]
     DiskLost,
     /// The key's timestamps are exhausted.
     #[error("the timestamps of the key are exhausted")]
     TimestampsUsedUp,
+    /// The node began with an empty log, and the request timed out before every member had
+    /// confirmed that the cluster is new. [`Store::founding`](crate::strong::Store::founding) names
+    /// the missing members.
+    #[error("the first start of a cluster needs all members, and some did not respond in time")]
+    Founding,
 }

@@ -75,11 +75,11 @@ impl Config {
 
     /// Declares that an empty log means lost storage, not a new node.
     ///
-    /// With this setting, a node without records does not participate until every other member has
-    /// sent its versions. Until then it rejects requests with
-    /// [`Refusal::Rejoining`](super::Refusal::Rejoining). A node with records rejoins only if it
-    /// has detected a loss itself, so the setting can stay on. Do not set it in a new cluster,
-    /// where the nodes would wait for each other forever.
+    /// Without this setting, such a node stays out of an existing cluster. With it, the node
+    /// participates once every other member has sent its versions. Until then it rejects requests
+    /// with [`Refusal::Rejoining`](super::Refusal::Rejoining). A node with records rejoins only
+    /// if it has detected a loss itself, so the setting can stay on. Do not set it in a new cluster,
+    /// which would then never be founded.
     ///
     /// ```
     /// use stores::quorum::QuorumSystem;

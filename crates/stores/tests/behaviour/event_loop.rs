@@ -125,9 +125,9 @@ where
     cluster.take_events(node).pop().unwrap()
 }
 
-/// Runs writes and restarts on a register store. The state grows, so that both single-record and
-/// paged checkpoints occur.
-fn check_registers<P>(config: impl FnMut(NodeId) -> P::Config)
+/// Runs writes and restarts on a register store. The state grows, so that checkpoints of one
+/// page and of several occur. Returns whether one of them was a single record.
+fn check_registers<P>(config: impl FnMut(NodeId) -> P::Config) -> bool
 where
     P: Recover<Request = registers::Request, Event = registers::Event, Record = registers::Record>,
     P: Process<Message: Serialize> + Debug + PartialEq,
@@ -148,7 +148,8 @@ where
     }
 
     let file = &cluster.monitor.0[&NODES[0]];
-    assert!(file.iter().any(|it| matches!(it.record, registers::Record::Checkpoint { .. })));
+    let has_single_record =
+        file.iter().any(|it| matches!(it.record, registers::Record::Checkpoint { .. }));
     assert!(file.iter().any(|it| matches!(it.record, registers::Record::Closing { .. })));
 
     let bytes_max = BYTES_MAX - 64 - 1;
@@ -159,6 +160,7 @@ where
     let refusal = registers::Refusal::ValueTooLong { bytes_max };
     let refused = registers::Event::Refused { request: request.clone(), refusal };
     assert_eq!(call(&mut cluster, NODES[0], request), refused);
+    has_single_record
 }
 
 #[test]
@@ -171,9 +173,9 @@ fn strong_store_respects_limit_and_recovers() {
 
 #[test]
 fn partial_store_respects_limit_and_recovers() {
-    check_registers::<partial::Store>(|id| {
+    assert!(check_registers::<partial::Store>(|id| {
         partial::Config::new(id, NODES, 2, 2).unwrap().checkpoint_bytes_min(0)
-    });
+    }));
 }
 
 #[test]

@@ -4,6 +4,8 @@ mod crdt;
 #[cfg(feature = "codec")]
 mod event_loop;
 mod eventual;
+#[cfg(feature = "codec")]
+mod founding;
 mod groups;
 mod load;
 #[cfg(feature = "serde")]

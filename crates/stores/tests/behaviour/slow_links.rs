@@ -47,7 +47,7 @@ fn large_values_use_the_link() {
     fn check<P: Registers>(config: fn(NodeId, u32) -> P::Config) {
         for access in [Access::Read, Access::Write] {
             let clients = Clients { layout: SLOW, access, values: vec![value(50_000); 32] };
-            let disk = |id: NodeId| if id.0 == 0 { vec![] } else { clients.log() };
+            let disk = |id: NodeId| if id.0 == 0 { log(id, []) } else { clients.log() };
             let goodput = clients.run(&mut SLOW.start::<P>(config, disk), 20 * SECOND);
             assert!(goodput.is_sufficient(), "{access:?}: {goodput:?}");
         }

@@ -35,10 +35,12 @@ fn message_formats_are_unchanged() {
 #[test]
 fn record_variants_keep_their_indexes() {
     assert_variants::<registers::Record>(
-        "Incarnation Version Checkpoint Page Closing Purged Standing",
+        "Incarnation Version Checkpoint Page Closing Purged Standing Founding",
     );
     assert_variants::<registers::Standing>("Member Rejoining DiskLost");
-    assert_variants::<eventual::Record>("Changed Written Checkpoint Page Closing Purged DiskLost");
+    assert_variants::<eventual::Record>(
+        "Changed Written Checkpoint Page Closing Purged DiskLost Founding",
+    );
 }
 
 /// A node that rejoins for the second time must write above the floor of its first rejoin.

@@ -9,7 +9,7 @@ mod oversized;
 mod random;
 mod records;
 mod resets;
+mod rollback;
 mod sessions;
 mod stability;
 mod updates;
-mod wiped;

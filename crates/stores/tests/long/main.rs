@@ -29,3 +29,5 @@ mod strong {
     mod random;
     mod rejoin;
 }
+#[cfg(feature = "codec")]
+mod wiped_disks;

@@ -265,10 +265,12 @@ fn assert_delayed_writes_lose(mut cluster: TestCluster) {
 #[test]
 fn undeclared_disk_loss_stops_participation() {
     let mut cluster = TestCluster::new(3);
+    let old_copy = cluster.nodes()[&NodeId(2)].disk().durable().to_vec();
     cluster.write(2, "x", "a");
     cluster.settle();
 
-    cluster.lose_disk(2);
+    cluster.replace_disk(NodeId(2), old_copy.into_iter().map(|stored| stored.record)).unwrap();
+    cluster.restart(2);
     let read = cluster.read(2, "x");
     cluster.settle();
     assert_eq!(refusal(&cluster, read), Some(Refusal::DiskLost));

@@ -4,7 +4,6 @@ use stores::crdt::{OrSet, SetUpdate};
 use stores::eventual::Record;
 use stores::eventual::typed::{Config, CrdtStore, Message, Request, Session};
 use transport::Recover;
-use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec};
 use transport::environment::{ClusterVersions, Managed};
 
@@ -28,15 +27,15 @@ fn start_sends_and_logs_nothing() {
     assert!(cluster.0.nodes().values().all(|node| node.disk().durable().is_empty()));
 }
 
-/// A new cluster in which only node 0 has ever run.
+/// A new cluster in which only node 0 is up, and no message has been sent.
 fn first_node_alone() -> TestCluster<Set> {
-    let mut cluster = Cluster::new(NODES, |id| Config::new(id, NODES).unwrap());
-    cluster.restart(NODES[0]).unwrap();
-    TestCluster(cluster)
+    let mut cluster = TestCluster::new();
+    NODES[1..].iter().for_each(|&node| cluster.0.crash(node, 0).unwrap());
+    cluster
 }
 
 #[test]
-fn read_contexts_work_before_other_members_start() {
+fn read_contexts_work_without_other_members() {
     let (mut cluster, mut session) = (first_node_alone(), Session::new());
     cluster.run(0, Request::update(ID, "x", SetUpdate::Insert(1)), &mut session);
     assert!(session.has_context(b"x"));
@@ -51,7 +50,7 @@ fn read_contexts_work_before_other_members_start() {
 }
 
 #[test]
-fn resets_work_while_a_member_has_never_started() {
+fn resets_work_while_a_member_is_down() {
     let mut cluster = first_node_alone();
     cluster.0.restart(NODES[1]).unwrap();
     cluster.update(0, "x", SetUpdate::Insert(1));

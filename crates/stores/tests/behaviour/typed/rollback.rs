@@ -1,5 +1,5 @@
-//! Detection of storage loss, when a node restarts with an empty disk and writes before its first
-//! anti-entropy exchange.
+//! Detection of a rollback, when a node restarts from an old copy of its disk and writes before its
+//! first anti-entropy exchange.
 //!
 //! <https://github.com/pathosDev/actor-ts/issues/955>
 
@@ -9,13 +9,20 @@ use stores::eventual::typed::{Event, Request};
 use transport::environment::Seeded;
 use transport::{Context, Effects, Input, NodeId, Process, Time};
 
-use super::harness::{ID, TestCluster};
+use super::harness::{ID, NODES, TestCluster};
 
-/// Wipes node 0, lets it add these amounts, and returns whether it then detects the loss.
+/// Restarts node 0 from a copy of its disk that predates its first write.
+fn roll_back(cluster: &mut TestCluster<Counter>) {
+    let (members, written, learned) = (NODES.to_vec(), vec![], vec![]);
+    let record = eventual::Record::Checkpoint { members, written, learned };
+    cluster.0.replace_disk(NodeId(0), [record]).unwrap();
+    cluster.0.restart(NodeId(0)).unwrap();
+}
+
+/// Rolls node 0 back, lets it add these amounts, and returns whether it then detects the loss.
 fn is_detected(mut cluster: TestCluster<Counter>, amounts: &[i64]) -> bool {
     cluster.0.settle().unwrap();
-    cluster.0.replace_disk(NodeId(0), []).unwrap();
-    cluster.0.restart(NodeId(0)).unwrap();
+    roll_back(&mut cluster);
     amounts.iter().for_each(|amount| cluster.update(0, "x", *amount));
     cluster.converged("x");
 
@@ -30,8 +37,7 @@ fn is_detected(mut cluster: TestCluster<Counter>, amounts: &[i64]) -> bool {
 #[test]
 fn rejection_waits_until_loss_is_durable() {
     let mut cluster = with_updates(&[(0, 5)]);
-    cluster.0.replace_disk(NodeId(0), []).unwrap();
-    cluster.0.restart(NodeId(0)).unwrap();
+    roll_back(&mut cluster);
     cluster.0.sync_at_once(false);
     let rejection = |cluster: &TestCluster<Counter>| {
         let mut events = cluster.0.events(NodeId(0)).iter();
@@ -89,9 +95,9 @@ fn overwriting_all_evidence_hides_loss() {
 
 #[test]
 fn peer_warns_of_reused_dot() {
-    let mut wiped = with_updates(&[]);
-    wiped.update(0, "x", 1);
-    let message = wiped.0.take(NodeId(0), NodeId(1)).pop().unwrap();
+    let mut rolled_back = with_updates(&[]);
+    rolled_back.update(0, "x", 1);
+    let message = rolled_back.0.take(NodeId(0), NodeId(1)).pop().unwrap();
 
     let mut peer = with_updates(&[(0, 5)]).store(1).clone();
     let (mut choices, mut effects, mut warnings) = (Seeded::new(1), Effects::new(), Vec::new());
