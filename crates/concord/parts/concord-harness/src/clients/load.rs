@@ -92,6 +92,11 @@ pub trait Load: Dialogue {
         cx: &mut WorkloadContext<'_, Self::Process>,
     ) -> Result<Self::Operation, Violation>;
 
+    /// Whether the node's disk was wiped. It then gets no load, and may block all purges.
+    fn may_stay_out(&self, _: NodeId) -> bool {
+        false
+    }
+
     /// Describes a replica that has not caught up.
     fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<Obstacle>;
 
@@ -277,7 +282,8 @@ impl<D: Load> LoadedClients<D> {
         self.turns += 1;
 
         // A stalled node must not absorb all clients, which would end the load on the others.
-        if clients.iter().any(|client| client.node == node && client.load().is_some()) {
+        let is_busy = clients.iter().any(|client| client.node == node && client.load().is_some());
+        if is_busy || dialogue.may_stay_out(node) {
             return Ok(());
         }
 
@@ -354,7 +360,11 @@ impl<D: Load> Workload<D::Process> for LoadedClients<D> {
         // The nodes start with different kinds, so that reads and writes alternate.
         for (index, node) in cx.nodes().enumerate() {
             self.positions.push(index);
-            self.missing.extend(D::KINDS.iter().map(|&kind| (node, kind)));
+            if self.inner.dialogue.may_stay_out(node) {
+                self.expectations.has_purges = false;
+            } else {
+                self.missing.extend(D::KINDS.iter().map(|&kind| (node, kind)));
+            }
         }
         cx.set_timer(Duration::ZERO, TICK);
     }

@@ -6,6 +6,7 @@ mod invariants;
 pub(super) mod keys;
 mod replies;
 mod stale_read;
+pub(super) mod wipes;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -13,15 +14,16 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{Clients, Expectations, Load, LoadedClients, PurgeTraffic};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
 use concord_harness::log_bound::LogBound;
-use concord_harness::system::{About, SeedRun, System};
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{Config, EventualStore, Message};
 use consistency::verdict::Consistency;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::{Row, SpaceTime};
-use simulator::{Fault, Outcome};
+use simulator::{Fault, FaultSet, Outcome};
 use transport::NodeId;
 use transport::environment::Choose;
 
@@ -29,6 +31,7 @@ use self::clients::{SIBLINGS, SURVIVOR, StoreClients};
 use self::history::CheckResult;
 use self::invariants::Invariants;
 use self::keys::KEYS;
+use self::wipes::STAYS_OUT;
 use crate::error::TestbedError;
 use crate::sim::rows;
 
@@ -112,7 +115,12 @@ impl System for Eventual {
     };
 
     const SEEDS: u64 = 1_000;
-    const SITUATIONS: &[&str] = &[SIBLINGS, SURVIVOR];
+    const SITUATIONS: &[&str] = &[SIBLINGS, SURVIVOR, STAYS_OUT];
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
+
+    fn faults() -> FaultSet {
+        faults_and_lost_disks()
+    }
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {
@@ -214,6 +222,7 @@ impl System for Eventual {
         };
         let mut situations = workload.situations.clone();
         situations.add("deleted key dropped", invariants.keys_dropped());
+        situations.add(STAYS_OUT, workload.wipes.rejections);
         situations.add("value at its limit", workload.padding.count);
         SeedRun {
             outcome,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{Clients, Expectations, LoadedClients, PurgeTraffic};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
 use concord_harness::log_bound::LogBound;
 use concord_harness::quorums::Quorums;
@@ -26,6 +27,7 @@ use self::clients::{Registers, TIE};
 use self::incarnations::Incarnations;
 use self::invariants::Invariants;
 use super::eventual::keys::{ITEM_BYTES, KEYS};
+use super::eventual::wipes::STAYS_OUT;
 use crate::error::TestbedError;
 
 /// Registers on quorums.
@@ -85,8 +87,8 @@ impl Limits {
         let has_one_page = self.key_bytes_max.is_none() && self.value_bytes_max.is_none();
         let between = changes.saturating_add(step);
         match has_one_page {
-            true => between.saturating_add(3 + 2),
-            false => between.saturating_add(KEYS.len() + 2).saturating_mul(2),
+            true => between.saturating_add(4 + 3),
+            false => between.saturating_add(KEYS.len() + 3).saturating_mul(2),
         }
     }
 }
@@ -108,7 +110,8 @@ impl System for Strong {
     };
 
     const SEEDS: u64 = 2_000;
-    const SITUATIONS: &[&str] = &[TIE];
+    const SITUATIONS: &[&str] = &[TIE, STAYS_OUT];
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOutOrRejoin;
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()
@@ -190,7 +193,8 @@ impl System for Strong {
         );
         let clients = LoadedClients::new(clients, expectations);
         let purges = clients.purge_traffic(is_purge);
-        (clients, (Invariants::new(checker, log_bound), (purges, Incarnations::default())))
+        let invariants = Invariants::new(checker, log_bound, case.runs_founding);
+        (clients, (invariants, (purges, Incarnations::default())))
     }
 
     fn verdict(
@@ -202,6 +206,7 @@ impl System for Strong {
         let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
         situations.add("return refused", registers.disks.returns_refused);
         situations.add("value at its limit", registers.padding.count);
+        situations.add(STAYS_OUT, registers.stays_out);
         situations.add(TIE, registers.ties);
         SeedRun { situations, ..registers.history.check(outcome, tally) }
     }

@@ -1,7 +1,8 @@
 //! Simulated systems for the CRDT store: counters, registers with causal sessions, and the types
 //! with observed removal.
 //!
-//! All check that the replicas are equal at the end.
+//! All check that the replicas are equal at the end, and run the founding handshake in some seeds.
+//! Only `counter` wipes disks, because the tokens of sessions grow while a member stays out.
 
 mod causal;
 mod counter;
@@ -32,6 +33,7 @@ pub(crate) use self::causal::Causal;
 pub(crate) use self::counter::Counters;
 pub(crate) use self::observed::{Maps, Registers, Sets};
 use super::eventual::keys::{self, KEYS};
+use super::eventual::wipes::is_member;
 use super::eventual::{Eventual, Limits, SETTLING};
 use crate::error::TestbedError;
 
@@ -47,11 +49,12 @@ fn store(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<eventual::Conf
     Eventual::config(limits, id, nodes)?.value_bytes_max(bytes_max).map_err(TestbedError::new)
 }
 
-/// Checks that a rejection is due to one of the underlying store's configured limits.
+/// Checks that a rejection is due to one of the underlying store's configured limits, or to the
+/// founding handshake.
 fn check_refusal(refusal: Refusal) -> Result<(), Violation> {
-    use eventual::Refusal::{Overloaded, TooManyKeys};
+    use eventual::Refusal::{Founding, Overloaded, TooManyKeys};
     match refusal {
-        Refusal::Store(Overloaded { .. } | TooManyKeys { .. }) => Ok(()),
+        Refusal::Store(Founding | Overloaded { .. } | TooManyKeys { .. }) => Ok(()),
         _ => Err(Violation::new("answers", format!("a valid request was rejected: {refusal}"))),
     }
 }
@@ -121,7 +124,12 @@ where
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
-        let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
+        let replicas = || {
+            cluster
+                .nodes()
+                .filter_map(|node| cluster.process(node))
+                .filter(|replica| is_member(replica.store()))
+        };
         converged(replicas().map(CrdtStore::store)).map_err(|error| {
             let violation = violations::of_rule(error.rule(), &error);
             keys::with_states(violation, keys::violated_key(&error), replicas(), state)

@@ -21,8 +21,8 @@ use concord_harness::evidence::Evidence;
 use concord_harness::limits::Padding;
 use concord_harness::situations::Situations;
 use consistency::eventual::invariants::InvariantChecker;
-use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
-use simulator::{Violation, WorkloadContext};
+use consistency::eventual::{CausalContext, Config, Event, EventualStore, Request, Versions};
+use simulator::{Cluster, Violation, WorkloadContext};
 use transport::internal::SortedMap;
 use transport::{Bytes, NodeId, RequestId, Time};
 
@@ -30,6 +30,7 @@ use super::history::{CheckResult, Log};
 use super::keys;
 use super::replies::{check_refusal, check_reply};
 use super::stale_read::StaleRead;
+use super::wipes::Wipes;
 
 pub(super) const SIBLINGS: &str = "concurrent puts";
 pub(super) const SURVIVOR: &str = "put survives a delete";
@@ -52,6 +53,7 @@ pub(crate) struct StoreClients {
     next_value: u64,
     pub(super) padding: Padding,
     pub(super) situations: Situations,
+    pub(super) wipes: Wipes,
     /// All requests and responses. They are formatted only for a violation.
     log: Vec<Exchange>,
     /// The same operations, in the form that the consistency checkers need.
@@ -103,6 +105,7 @@ impl StoreClients {
             next_value: 0,
             padding,
             situations: Situations::default(),
+            wipes: Wipes::default(),
             log: Vec::new(),
             history: Log::default(),
             slowest: None,
@@ -199,6 +202,7 @@ impl StoreClients {
             Event::Done { reply, .. } => reply,
             Event::Refused { refusal, .. } => {
                 self.history.rejected(pending.index, now.as_nanos());
+                self.wipes.reports_loss(pending.node, refusal)?;
                 check_refusal(&pending.request, &refusal)?;
                 return Ok(Answer::Hopeless);
             }
@@ -333,6 +337,14 @@ impl Dialogue for StoreClients {
         Ok(())
     }
 
+    fn replace_disk(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, EventualStore>,
+    ) -> Option<Config> {
+        self.wipes.wipe(node, cluster, |store| store)
+    }
+
     fn back_off(
         &self,
         _: &mut NodeId,
@@ -354,6 +366,10 @@ impl Load for StoreClients {
     ) -> Result<Pending, Violation> {
         let newest = self.contexts[LOADED_KEY as usize].last().cloned();
         Ok(self.new_operation(kind, LOADED_KEY, newest.unwrap_or_default()))
+    }
+
+    fn may_stay_out(&self, node: NodeId) -> bool {
+        self.wipes.contains(node)
     }
 
     fn lag(cx: &WorkloadContext<'_, EventualStore>) -> Option<Obstacle> {

@@ -18,6 +18,7 @@ use simulator::{Cluster, Observer, Violation};
 use transport::{Bytes, NodeId};
 
 use super::keys::{state, state_bytes, violated_key, with_states};
+use super::wipes::is_member;
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
@@ -103,7 +104,12 @@ impl Observer<EventualStore> for Invariants {
 
     fn at_end(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         self.check_disks(cluster)?;
-        let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
+        let replicas = || {
+            cluster
+                .nodes()
+                .filter_map(|node| cluster.process(node))
+                .filter(|store| is_member(store))
+        };
         converged(replicas())
             .map_err(|error| to_violation(&mut self.violated_key, &error, replicas()))
     }

@@ -6,6 +6,8 @@ use consistency::eventual::{EventualStore, Versions};
 use simulator::Violation;
 use transport::Bytes;
 
+use super::wipes::is_member;
+
 /// The key space. It is small so that clients conflict, but has one more key than a store with
 /// small limits can hold.
 pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
@@ -51,13 +53,14 @@ pub(crate) fn with_states<'a, P: 'a>(
 /// Describes two replicas that differ in one of the [`unloaded`] keys. A tombstone counts as equal
 /// to a purged key.
 pub(crate) fn difference<'a, P: 'a>(
-    mut replicas: impl Iterator<Item = &'a P>,
+    replicas: impl Iterator<Item = &'a P>,
     store: impl Fn(&'a P) -> &'a EventualStore,
     state: impl Fn(&P, &str) -> String,
 ) -> Option<Obstacle> {
     let live = |replica, key: &str| -> Option<&Versions> {
         store(replica).versions(key.as_bytes()).filter(|versions| !versions.is_tombstone())
     };
+    let mut replicas = replicas.filter(|replica| is_member(store(replica)));
     let first = replicas.next()?;
     replicas.find_map(|other| {
         let key = unloaded().find(|key| live(first, key) != live(other, key))?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use concord_harness::case::Case;
 use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Obstacle, Repetition};
 use concord_harness::commands::{Commands, Drawn};
-use concord_harness::disks::LostDisks;
+use concord_harness::disks::{LostDisks, WipedDisks};
 use concord_harness::limits::Padding;
 use concord_harness::linearizable::KvHistory;
 use consistency::Value;
@@ -39,6 +39,10 @@ pub(crate) struct Registers {
     next_value: u64,
     pub(super) padding: Padding,
     pub(super) disks: LostDisks,
+    /// Present if the run includes the founding handshake. Losses are then not declared.
+    wiped: Option<WipedDisks>,
+    /// How often a wiped node has found that its cluster exists.
+    pub(super) stays_out: u64,
     /// A node that keeps its disk, because it has no room for a copy of the others.
     undersized: Option<NodeId>,
     /// The key and the timestamp counter of each acknowledged write.
@@ -74,6 +78,8 @@ impl Registers {
             next_value: 0,
             padding,
             disks: LostDisks::default(),
+            wiped: case.runs_founding.then(WipedDisks::default),
+            stays_out: 0,
             undersized,
             written: BTreeSet::new(),
             ties: 0,
@@ -200,6 +206,14 @@ impl Dialogue for Registers {
     }
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Option<Config> {
+        if let Some(wiped) = &mut self.wiped {
+            let quorums = cluster.config(node)?.quorums();
+            return wiped.wipe(node, cluster, |has| {
+                let serves = |node: &NodeId| has(node) && self.undersized != Some(*node);
+                quorums.is_read_quorum(serves) && quorums.is_write_quorum(serves)
+            });
+        }
+
         if self.undersized == Some(node) {
             return None;
         }
@@ -211,9 +225,14 @@ impl Dialogue for Registers {
 
     fn heard(&mut self, node: NodeId, event: &Event) -> Result<(), Violation> {
         if let Event::DiskLost { peer, key } = event {
+            if self.may_stay_out(node) && key.is_empty() {
+                self.stays_out += 1;
+                return Ok(());
+            }
+
             let key = key.escape_ascii();
             let detail = format!(
-                "{peer} has a version of {key} that {node} wrote, but {node} has no record of its timestamp"
+                "{node} has its disk, but {peer} has shown it a loss of records (key: {key})"
             );
             return Err(Violation::new("answers", detail));
         }
@@ -233,9 +252,13 @@ impl Load for Registers {
         self.operation(client, kind, LOADED_KEY, cx.now())
     }
 
+    fn may_stay_out(&self, node: NodeId) -> bool {
+        self.wiped.as_ref().is_some_and(|wiped| wiped.contains(node))
+    }
+
     /// The store has no anti-entropy: only a rejoining replica has to catch up.
     fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {
-        let is_rejoining = |store: &Store| store.standing() != Standing::Member;
+        let is_rejoining = |store: &Store| store.standing() == Standing::Rejoining;
         let node = cx.nodes().find(|&node| cx.process(node).is_some_and(is_rejoining))?;
         Some(Obstacle::without_key(format!("{node} has not rejoined")))
     }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consistency::strong::{Message, Record, Store};
 use simulator::{Cluster, Observer, Violation};
+use transport::founding::{self, Stage};
 use transport::{NodeId, Stored};
 
 /// Compares arriving queries with the disks of their senders.
@@ -59,6 +60,7 @@ const fn incarnation(stored: &Stored<Record>) -> Option<u64> {
         Record::Incarnation { number: incarnation }
         | Record::Checkpoint { incarnation, .. }
         | Record::Page { incarnation, .. } => Some(incarnation),
+        Record::Founding(founding::Record { stage: Stage::Founded, .. }) => Some(1),
         _ => None,
     }
 }

@@ -17,7 +17,8 @@ use consistency::strong::invariants::{
 };
 use consistency::strong::{Store, Version};
 use simulator::{Cluster, Observer, Violation};
-use transport::NodeId;
+use transport::founding::Stage;
+use transport::{NodeId, Recover};
 
 use crate::sim::systems::eventual::keys::{ITEM_BYTES, with_states};
 
@@ -27,11 +28,16 @@ pub(crate) struct Invariants {
     checker: Rc<RefCell<InvariantChecker>>,
     disk_checks: DiskChecks<Store>,
     log_bound: LogBound,
+    runs_founding: bool,
 }
 
 impl Invariants {
-    pub(crate) const fn new(checker: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
-        Self { checker, disk_checks: DiskChecks::new(), log_bound }
+    pub(crate) const fn new(
+        checker: Rc<RefCell<InvariantChecker>>,
+        log_bound: LogBound,
+        runs_founding: bool,
+    ) -> Self {
+        Self { checker, disk_checks: DiskChecks::new(), log_bound, runs_founding }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
@@ -41,8 +47,18 @@ impl Invariants {
     /// Checks that a write quorum would recover every acknowledged write if all nodes crashed now.
     fn check_disks(&mut self, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
+
+        // A wiped node joins no quorum without the versions, so it counts as one that rejoins.
+        let is_wiped =
+            |store: &&Store| self.runs_founding && store.founding().stage() == Stage::Empty;
+        let rejoin = |store: &Store| {
+            Store::recover(&store.config().clone().replaces_lost_disk(true), Vec::new()).ok()
+        };
+        let rejoining: Vec<Store> = recovered.iter().filter(is_wiped).filter_map(rejoin).collect();
+        let members = recovered.iter().filter(|store| !is_wiped(store)).chain(&rejoining);
+
         one_value_per_timestamp(recovered)
-            .and_then(|()| self.checker.borrow().acknowledged_is_durable(recovered))
+            .and_then(|()| self.checker.borrow().acknowledged_is_durable(members))
             .map_err(|error| explain(error, recovered, |store, key| state(store, key) + " on disk"))
     }
 }

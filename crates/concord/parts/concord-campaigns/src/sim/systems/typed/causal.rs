@@ -13,6 +13,7 @@ use concord_harness::clients::{
     Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::evidence::Evidence;
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
@@ -71,6 +72,7 @@ impl System for Causal {
         gives_up: None,
     };
     const SEEDS: u64 = SEEDS;
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
     const SITUATIONS: &[&str] = &[TIE, OVERTAKEN];
 
     fn limits(choices: &mut impl Choose) -> Limits {

@@ -11,17 +11,19 @@ use concord_harness::clients::{
     Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
-use concord_harness::system::{About, SeedRun, System};
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use consistency::crdt::{Counter, Merge};
-use consistency::eventual::typed::{Config, CrdtStore, Event, Request};
-use simulator::{Outcome, Violation, WorkloadContext};
+use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request};
+use simulator::{Cluster, FaultSet, Outcome, Violation, WorkloadContext};
 use transport::environment::Choose;
 use transport::{NodeId, RequestId, Time};
 
 use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;
+use crate::sim::systems::eventual::wipes::{STAYS_OUT, Wipes};
 
 /// Large enough that a lost or repeated update rarely equals a sum of unknown ones.
 const AMOUNT_MAX: u64 = 1_000;
@@ -51,6 +53,11 @@ impl System for Counters {
     };
     const SEEDS: u64 = SEEDS;
     const SITUATIONS: &[&str] = &[INCREMENT, DECREMENT];
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
+
+    fn faults() -> FaultSet {
+        faults_and_lost_disks()
+    }
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Eventual::limits(choices)
@@ -67,6 +74,7 @@ impl System for Counters {
     fn verdict(mut outcome: Outcome, clients: Self::Clients, end: Self::Invariants) -> SeedRun {
         let (tally, updates) = clients.inner.finish();
         let mut situations = updates.situations;
+        situations.add(STAYS_OUT, updates.wipes.rejections);
         for (key, counter) in end.values.into_iter().flatten() {
             let Ledger { acknowledged, unknown, merged, .. } =
                 updates.ledgers.get(key).cloned().unwrap_or_default();
@@ -109,6 +117,7 @@ pub(crate) struct Updates {
     ledgers: BTreeMap<&'static str, Ledger>,
     commands: Commands,
     situations: Situations,
+    wipes: Wipes,
 }
 
 #[derive(Clone, Default)]
@@ -205,9 +214,18 @@ impl Dialogue for Updates {
             Event::Done { value, .. } => {
                 self.check_value(access, value.unwrap_or_default()).map(|()| Answer::Done)
             }
+            Event::Refused { refusal: Refusal::Store(refusal), .. }
+                if self.wipes.reports_loss(access.node, refusal)? =>
+            {
+                Ok(Answer::Hopeless)
+            }
             Event::Refused { refusal, .. } => check_refusal(refusal).map(|()| Answer::Hopeless),
             _ => Err(Violation::new("answers", format!("not a response: {event:?}"))),
         }
+    }
+
+    fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Option<Config> {
+        self.wipes.wipe(node, cluster, CrdtStore::store)
     }
 
     fn repetition(access: &Access) -> Repetition {
@@ -238,6 +256,10 @@ impl Load for Updates {
         cx: &mut WorkloadContext<'_, Store>,
     ) -> Result<Access, Violation> {
         Ok(Access::draw(kind, LOADED_KEY, cx))
+    }
+
+    fn may_stay_out(&self, node: NodeId) -> bool {
+        self.wipes.contains(node)
     }
 
     fn lag(cx: &WorkloadContext<'_, Store>) -> Option<Obstacle> {

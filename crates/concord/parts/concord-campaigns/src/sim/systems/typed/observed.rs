@@ -12,6 +12,7 @@ use concord_harness::clients::{
     Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Obstacle, PurgeTraffic, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::{pick, sometimes};
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System};
@@ -89,6 +90,7 @@ impl<const INDEX: usize> System for Observed<INDEX> {
 
     const ABOUT: About = CAMPAIGNS[INDEX].1;
     const SEEDS: u64 = SEEDS;
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
     const SITUATIONS: &[&str] =
         &[ADDITIONS, ADDITION_AND_REMOVAL, REMOVALS, DELETE_AND_UPDATE, SURVIVOR];
 
