@@ -11,7 +11,6 @@
 /// | `value_bytes_max` | 1 MiB | Values are longer. |
 /// | `snapshot_entries` | 65,536 | Lower it for faster restarts, or raise it for fewer snapshots. |
 /// | `snapshot_bytes` | 64 MiB | As for `snapshot_entries`. |
-/// | `wait_for_initial_members` | off | Recommended if all members are up at the first start. |
 ///
 /// ```
 /// use kv::Config;
@@ -26,7 +25,6 @@ pub struct Config {
     raft: raft_core::Config,
     pub(crate) limits: Limits,
     pub(crate) snapshots: Snapshots,
-    pub(crate) waits_for_initial_members: bool,
 }
 
 /// How much the log must grow to trigger a snapshot.
@@ -74,16 +72,7 @@ impl Config {
             raft,
             limits: Limits::DEFAULT,
             snapshots: Snapshots { entries: 65_536, bytes: 64 << 20 },
-            waits_for_initial_members: false,
         }
-    }
-
-    /// Lets a new node start only after it has reached every initial member: see
-    /// [`replica::Config::wait_for_initial_members`].
-    #[must_use]
-    pub const fn wait_for_initial_members(mut self) -> Self {
-        self.waits_for_initial_members = true;
-        self
     }
 
     /// Sets the number of log entries that triggers a snapshot. The number of keys applies instead

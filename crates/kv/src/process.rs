@@ -214,10 +214,7 @@ impl Recover for Kv {
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, RecoverError> {
         let snapshots = config.snapshots;
-        let mut replica = replica::Config::new(config.raft().clone(), Machine::new(config));
-        if config.waits_for_initial_members {
-            replica = replica.wait_for_initial_members();
-        }
+        let replica = replica::Config::new(config.raft().clone(), Machine::new(config));
         Replica::recover_from(&replica.snapshots(snapshots.entries, snapshots.bytes), records)
             .map(Self)
     }

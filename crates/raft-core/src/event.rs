@@ -340,4 +340,11 @@ pub enum Refusal {
     /// The node shut down before the request was appended to the log.
     #[error("the node has stopped")]
     Stopped,
+    /// The cluster exists, and this node has an empty log. It may have forgotten votes and
+    /// acknowledged entries, so it stays out. Send the request to another node.
+    #[error(
+        "this node stays out of its cluster, because its log is empty: mount its disk, or remove it \
+         and add it again with a new ID"
+    )]
+    LogLost,
 }

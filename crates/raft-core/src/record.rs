@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use transport::founding::{self, OtherMembers};
 use transport::{NodeId, Stored, Token};
 
 use crate::compaction::Snapshot;
@@ -62,6 +63,8 @@ pub enum Record<T> {
     },
     /// Completes a snapshot, which then replaces every entry up to its position.
     Checkpoint(Box<Checkpoint>),
+    /// A stage of the [founding handshake](transport::founding), which precedes the first term.
+    Founding(Box<founding::Record>),
 }
 
 impl<T> Record<T> {
@@ -77,7 +80,10 @@ impl<T> Record<T> {
     pub const fn weight_bytes(&self) -> usize {
         match self {
             Self::Append(commands) | Self::Snapshot { commands, .. } => commands.weight_bytes(),
-            Self::Ballot { .. } | Self::Members { .. } | Self::Checkpoint(_) => 0,
+            Self::Ballot { .. }
+            | Self::Members { .. }
+            | Self::Checkpoint(_)
+            | Self::Founding(_) => 0,
         }
     }
 
@@ -242,6 +248,9 @@ pub enum RecoverError {
         /// The token of the record before it.
         after: Token,
     },
+    /// The initial voters or their quorums were edited before this node received the first entry.
+    #[error(transparent)]
+    OtherMembers(#[from] OtherMembers),
 }
 
 /// The durable state of a node.
@@ -257,6 +266,7 @@ pub(crate) struct Durable<T> {
     /// The index from log entries to records.
     pub(crate) marks: Marks,
     pub(crate) newest: Token,
+    pub(crate) founding: Option<founding::Record>,
 }
 
 impl<T: Command> Durable<T> {
@@ -307,6 +317,7 @@ impl<T: Command> Durable<T> {
                 | (Record::Checkpoint(_), _)
                 | (Record::Ballot { .. }, Some(_)) => {}
                 (Record::Ballot { term, vote }, None) => state.apply_ballot(term, vote)?,
+                (Record::Founding(record), _) => state.founding = Some(*record),
                 // These entries are compacted or overwritten, or the snapshot replaced their log.
                 (Record::Append(_) | Record::Members { .. }, Some((_, checkpoint)))
                     if token < checkpoint.log_from => {}
@@ -356,6 +367,7 @@ impl<T: Command> Durable<T> {
             is_external: checkpoint.is_some_and(|checkpoint| checkpoint.is_external()),
             marks: Marks::default(),
             newest: Token::NONE,
+            founding: None,
         }
     }
 

@@ -71,7 +71,7 @@ impl Machine for Register {
 
 fn config(node: NodeId, voters: &[NodeId], register: Register) -> Config<Register> {
     let raft = raft_core::Config::new(node, voters.iter().copied());
-    Config::new(raft.expect("the node is a voter"), register).wait_for_initial_members()
+    Config::new(raft.expect("the node is a voter"), register)
 }
 
 /// 100 runs with lost messages, crashes, partitions, slow disks, bad clocks, and a snapshot every

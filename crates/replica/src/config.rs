@@ -10,7 +10,6 @@ use core::time::Duration;
 /// | `resend_interval` | none | when a forwarded request that is safe to repeat is sent again |
 /// | `requests_max` | 65,536 | the limit on open requests of a [`Routed`](crate::Routed) node, and on blocked requests |
 /// | `window_bytes` | 8 MiB | how much a [`Routed`](crate::Routed) node has in flight before further requests wait |
-/// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
 /// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state with an empty log keeps the node out of the cluster |
 /// | `track_health` | no | whether a [`Routed`](crate::Routed) node tracks its readiness and alerts |
 /// | `stay_learner` | no | whether the node is ready without a vote |
@@ -25,7 +24,6 @@ pub struct Config<M> {
     pub(crate) requests_max: usize,
     pub(crate) window_bytes: usize,
     pub(crate) snapshot_interval: LogSize,
-    pub(crate) waits_for_initial_members: bool,
     pub(crate) rejects_state_without_log: bool,
     pub(crate) tracks_health: bool,
     pub(crate) stays_learner: bool,
@@ -52,7 +50,6 @@ impl<M> Config<M> {
             requests_max: 65_536,
             window_bytes: 8 << 20,
             snapshot_interval: LogSize { entries: 65_536, bytes: 16 << 20 },
-            waits_for_initial_members: false,
             rejects_state_without_log: false,
             tracks_health: false,
             stays_learner: false,
@@ -77,7 +74,6 @@ impl<M> Config<M> {
             requests_max: self.requests_max,
             window_bytes: self.window_bytes,
             snapshot_interval: self.snapshot_interval,
-            waits_for_initial_members: self.waits_for_initial_members,
             rejects_state_without_log: self.rejects_state_without_log,
             tracks_health: self.tracks_health,
             stays_learner: self.stays_learner,
@@ -101,18 +97,6 @@ impl<M> Config<M> {
     #[must_use]
     pub const fn resend_interval(mut self, interval: Duration) -> Self {
         self.resend_interval = Some(interval);
-        self
-    }
-
-    /// Makes a node with an empty log wait until it has reached every initial member once, or a
-    /// member that has done so. This is recommended, and takes effect in the crate `runtime`.
-    ///
-    /// Without it, a majority of new nodes forms a cluster even if another listed node has the data
-    /// of an older one. That node then exits and keeps its data directory, but clients see an empty
-    /// service. With it, the new nodes exit instead.
-    #[must_use]
-    pub const fn wait_for_initial_members(mut self) -> Self {
-        self.waits_for_initial_members = true;
         self
     }
 

@@ -32,6 +32,8 @@ pub(crate) struct Core<P: Process, H> {
     versions: ClusterVersions,
     /// Whether the process has reported a replicated log, whose origin is then stored.
     has_log: bool,
+    /// Whether the life cycle lets the process skip its founding handshake.
+    has_intact_log: bool,
     rewrite: Option<PendingRewrite>,
     pub(crate) monitor: Monitor,
     classifier: Classifier<P::Message>,
@@ -84,6 +86,7 @@ where
             warnings: Vec::new(),
             versions: ClusterVersions::default(),
             has_log: false,
+            has_intact_log: false,
             rewrite: None,
             monitor,
             classifier,
@@ -95,7 +98,8 @@ where
     fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
         let cx =
             Context::new(self.monitor.steps.now(), wall(), &mut self.choices, &mut self.effects)
-                .with_node(self.outputs.loopback.node);
+                .with_node(self.outputs.loopback.node)
+                .with_intact_log(self.has_intact_log);
         call(
             &mut self.process,
             &mut cx.with_warnings(&mut self.warnings).with_monitor(&self.monitor),
@@ -124,6 +128,9 @@ where
     }
 
     pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
+        if !self.has_log && Management::cluster_identity(&self.process).is_some() {
+            self.has_intact_log = self.outputs.sockets.lock().vouches_for_log();
+        }
         self.call(|process, cx| process.step(input, cx));
 
         if !self.has_log

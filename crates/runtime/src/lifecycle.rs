@@ -563,6 +563,19 @@ impl Lifecycle {
         awaited
     }
 
+    /// Whether an initial member with an empty log skips the [founding handshake](transport::founding),
+    /// because the checks of this module take its place.
+    ///
+    /// - In a bootstrap by name, an initial ID belongs to one data directory, which has therefore
+    ///   lost nothing.
+    /// - The members of a restored cluster start from a snapshot, and run no handshake. Only the
+    ///   storage IDs tell whether one that lacks the snapshot has lost it.
+    #[must_use]
+    pub fn vouches_for_log(&self) -> bool {
+        let identity = self.identity.as_ref().filter(|it| it.is_empty_initial_member());
+        identity.is_some_and(|it| self.discovery.is_some() || it.has_restored_peer())
+    }
+
     /// The durable ID of the cluster.
     #[must_use]
     pub fn cluster_id(&self) -> Option<NonZeroU64> {

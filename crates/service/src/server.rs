@@ -377,7 +377,6 @@ impl Recover for Server {
             .request_timeout(settings.limits.timeout.max(INTERNAL_TIMEOUT))
             .resend_interval(INTERNAL_RESEND_INTERVAL)
             .snapshots(settings.limits.snapshot_entries, log_bytes)
-            .wait_for_initial_members()
             .track_health();
         if let Some(bytes) = settings.limits.window_bytes {
             config = config.window_bytes(bytes);

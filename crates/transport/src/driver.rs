@@ -152,6 +152,7 @@ pub struct Driver<P: Process> {
     sync_to: Token,
     is_started: bool,
     is_disk_full: bool,
+    has_intact_log: bool,
     /// Whether the caller may have deferred requests since the last `pump`, because the driver was
     /// full.
     was_full: bool,
@@ -330,6 +331,12 @@ impl<P: Process> Driver<P> {
         self.is_disk_full = is_full;
     }
 
+    /// Sets the result of [`Context::has_intact_log`], for the simulation of `runtime`.
+    #[doc(hidden)]
+    pub const fn set_intact_log(&mut self, is_intact: bool) {
+        self.has_intact_log = is_intact;
+    }
+
     /// Adapts the process to a size limit for messages and records, before the first input.
     ///
     /// [`pump`](Self::pump) does this for the [limit of its transport](Transport::bytes_max). Call
@@ -407,6 +414,7 @@ impl<P: Process> Driver<P> {
         let Now { monotonic, wall } = self.now;
         let cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
         let cx = cx.with_node(self.node).with_warnings(&mut self.warnings).with_misuse(&misuse);
+        let cx = cx.with_intact_log(self.has_intact_log);
         let mut cx = if self.is_disk_full { cx.with_monitor(&FullDisk) } else { cx };
         call(&mut self.process, &mut cx);
 

@@ -173,8 +173,8 @@ fn vote_is_sent_after_it_is_durable() {
     let message =
         raft_core::Message::Vote { term: raft_core::Term(1), last: raft_core::Position::default() };
     let from = NodeId(2);
-    let mut cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
-    kv.step(Input::Message { from, message }, &mut cx);
+    let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
+    kv.step(Input::Message { from, message }, &mut cx.with_intact_log(true));
 
     let effects: Vec<_> = effects.drain().collect();
     let [Effect::Persist { token, .. }, Effect::Send { to, after, .. }] = &effects[..] else {

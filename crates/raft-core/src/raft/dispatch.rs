@@ -20,6 +20,11 @@ impl<T: Command> Raft<T> {
         message: Message<T>,
         cx: &mut Context<'_, Self>,
     ) {
+        // A node with an edited member list must get a response, although it is no member.
+        if let Message::Founding(message) = message {
+            return self.on_founding(from, message, cx);
+        }
+
         let slot = self.members.roster().slot(from);
         // With membership changes, the sender may have joined in an entry that this node lacks.
         let is_unknown = slot.is_none() && !self.config.allows_membership_changes;
@@ -162,6 +167,7 @@ const fn needs_membership<T>(message: &Message<T>) -> bool {
         | Message::CatchUpMembers { .. }
         | Message::CatchUpChunk { .. }
         | Message::ClockQuery { .. }
-        | Message::ClockReply { .. } => false,
+        | Message::ClockReply { .. }
+        | Message::Founding(_) => false,
     }
 }

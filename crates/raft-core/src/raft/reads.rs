@@ -49,7 +49,15 @@ struct Read {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Reader {
     Client(RequestId),
-    Peer { node: NodeId, number: u64 },
+    Peer {
+        node: NodeId,
+        number: u64,
+    },
+    /// A joining node that requests its admission: see `founding`.
+    Joining {
+        node: NodeId,
+        nonce: u64,
+    },
 }
 
 impl Reads {
@@ -92,9 +100,17 @@ impl<T: Command> Raft<T> {
     }
 
     pub(super) fn on_read_index(&mut self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
+        self.await_peer_read(Reader::Peer { node: from, number }, cx);
+    }
+
+    pub(super) fn on_join(&mut self, from: NodeId, nonce: u64, cx: &mut Context<'_, Self>) {
+        self.await_peer_read(Reader::Joining { node: from, nonce }, cx);
+    }
+
+    fn await_peer_read(&mut self, reader: Reader, cx: &mut Context<'_, Self>) {
         let is_full = self.waiting.len() >= self.config.requests_max;
         if matches!(self.role, RoleState::Leader(_)) && !is_full {
-            self.await_read(Reader::Peer { node: from, number }, cx);
+            self.await_read(reader, cx);
         }
     }
 
@@ -167,6 +183,7 @@ impl<T: Command> Raft<T> {
                     let reply = Message::ReadIndexReply { term, number, index };
                     cx.send_early(node, reply);
                 }
+                Reader::Joining { node, nonce } => self.decide_admission(node, nonce, cx),
                 // The state machine is incomplete while a snapshot is being restored.
                 Reader::Client(id) if index <= self.applied && self.restoring.is_none() => {
                     let index = self.applied;

@@ -46,6 +46,7 @@ impl<T: Command> Raft<T> {
                 log_from: self.rewrite_entries(snapshot.position.index.next(), cx),
             }))
         } else {
+            self.rewrite_founding(cx);
             self.rewrite_entries(Index(1), cx);
             Record::Ballot { term: self.term, vote: self.vote }
         };

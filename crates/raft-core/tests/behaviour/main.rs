@@ -10,6 +10,7 @@ mod driver;
 mod existing_data;
 mod external;
 mod forced_recovery;
+mod founding;
 mod frames;
 mod hostile;
 mod invariants;

@@ -30,7 +30,8 @@ fn message_variants_keep_their_indexes() {
     assert_variants::<Message<u64>>(
         "PreVote PreVoteReply Vote VoteReply Append AppendReply AppendMembers InstallSnapshot \
          SnapshotReply TimeoutNow TransferVote ReadIndex ReadIndexReply Keepalive CatchUp \
-         CatchUpReply CatchUpMembers CatchUpChunk CatchUpNextChunk ClockQuery ClockReply",
+         CatchUpReply CatchUpMembers CatchUpChunk CatchUpNextChunk ClockQuery ClockReply \
+         Founding",
     );
 }
 
@@ -83,7 +84,7 @@ fn stored_messages_of_0_1_7_do_no_harm() {
 
 #[test]
 fn record_variants_keep_their_indexes() {
-    assert_variants::<Record<u64>>("Ballot Append Members Snapshot Checkpoint");
+    assert_variants::<Record<u64>>("Ballot Append Members Snapshot Checkpoint Founding");
 }
 
 /// The commands of a log from `first` on, without its other entries.

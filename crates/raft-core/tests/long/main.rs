@@ -5,6 +5,8 @@ mod common;
 
 mod delayed_messages;
 mod explored;
+mod explored_founding;
 mod explored_transfer;
 mod graphs;
 mod random;
+mod wiped_disks;

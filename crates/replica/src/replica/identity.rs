@@ -26,20 +26,16 @@ pub(super) struct Identity {
     recovered_change: Index,
     /// Whether that entry adds this node as a learner. A later leader may have replaced it.
     is_addition_uncertain: bool,
-    /// [`Config::wait_for_initial_members`], which the environment enforces.
-    waits_for_initial_members: bool,
 }
 
 impl Identity {
     pub(super) fn recovered<T, M>(raft: &Raft<T>, config: &Config<M>) -> Self {
-        let Config { waits_for_initial_members, stays_learner, .. } = *config;
-
         // Any later configuration shows that the addition was committed. A node that stays a
         // learner may never see one, and must still learn of its removal. For such a node, an
         // addition that never commits can therefore look like a removal.
         let own = raft.config().id();
         let previous = raft.members_at(Index(raft.members_since().0.saturating_sub(1)));
-        let is_addition_uncertain = !stays_learner
+        let is_addition_uncertain = !config.stays_learner
             && raft.members_since() > raft.commit_index()
             && raft.members().is_some_and(|members| members.learners().contains(&own))
             && previous.is_none_or(|members| !includes_self(members, raft));
@@ -51,7 +47,6 @@ impl Identity {
             was_member: raft.config().voters().len() > 1 || is_listed && !is_addition_uncertain,
             is_addition_uncertain,
             recovered_change: raft.members_since(),
-            waits_for_initial_members,
         }
     }
 
@@ -83,7 +78,6 @@ impl Identity {
             was_member: self.was_member || is_member,
             initial_members: raft.initial_members().map_or(Vec::new(), Members::ids),
             configured_members: raft.config().voters().to_vec(),
-            waits_for_all: self.waits_for_initial_members,
             backup: None,
         }
     }

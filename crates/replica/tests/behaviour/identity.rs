@@ -78,8 +78,12 @@ fn node_with_edited_members_exits_and_keeps_data() {
     let harness = Harness::new();
     bootstrap(&harness, [1]);
 
-    let [two, three] = harness.start([2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
-    assert_eq!(two.done(&Op::Raise(7)), 7, "a majority starts without the third node");
+    // Another node 1 founds a second cluster with the new nodes, and disappears.
+    let others = Harness::new();
+    let [impostor, two, three] = others.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+    assert_eq!(two.done(&Op::Raise(7)), 7);
+    drop(impostor);
+
     let [one] = harness.start([config(1, &[1, 2, 3])], &[&two, &three]);
     assert!(is_other_history(&one.exit(), 1));
     assert_eq!(three.done(&GET), 7);
@@ -90,10 +94,10 @@ fn node_with_edited_members_exits_and_keeps_data() {
 }
 
 #[test]
-fn wait_for_initial_members_prevents_second_cluster() {
+fn longer_member_list_founds_no_second_cluster() {
     let harness = Harness::new();
     bootstrap(&harness, [1]);
-    let edited = |id| config(id, &[1, 2, 3]).wait_for_initial_members();
+    let edited = |id| config(id, &[1, 2, 3]);
     let [two, three] = harness.start([2, 3].map(edited), &[]);
     wait(|| two.runtime.awaited() == [NodeId(1)] && three.runtime.awaited() == [NodeId(1)]);
 
@@ -109,8 +113,12 @@ fn old_member_does_not_follow_new_cluster() {
     let harness = Harness::new();
     bootstrap(&harness, [1, 2, 3]);
 
-    let [four, five] = harness.start([4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
+    // Another node 3 founds a second cluster with the new nodes, and disappears.
+    let others = Harness::new();
+    let [impostor, four, five] = others.start([3, 4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
     four.done(&Op::Raise(7));
+    drop(impostor);
+
     let [three] = harness.start([config(3, &[3, 4, 5])], &[&four, &five]);
     wait(|| is_foreign(&three, 4) && is_foreign(&three, 5));
     assert_eq!(five.done(&GET), 7);

@@ -75,7 +75,7 @@ fn stop_completes_requests_with_correct_outcome() {
 #[test]
 fn stop_rejects_queued_requests() {
     let harness = Harness::new();
-    let [node] = harness.start([config(1, &[1, 2]).wait_for_initial_members()], &[]);
+    let [node] = harness.start([config(1, &[1, 2])], &[]);
     submit(&node, &[1, 2]);
     node.runtime.stop().unwrap();
     assert_eq!(

@@ -60,7 +60,6 @@ impl Network {
             members: vec![NodeId(1), NodeId(2)],
             has_log,
             was_member: has_log,
-            waits_for_all: false,
             ..ClusterIdentity::default()
         };
 
@@ -68,8 +67,12 @@ impl Network {
         let settings = Settings { peers, ..Settings::new("test") };
         let mut node = Lifecycle::new(settings, self.starts, self.now);
         let mut files = MemoryFiles::new();
-        node.open(NodeId(id), Token(has_log.into()), view, &mut files).unwrap();
+        node.open(NodeId(id), Token(has_log.into()), view.clone(), &mut files).unwrap();
+
+        // The process starts before it has reached a peer, as in a bootstrap by name.
+        node.observe(ClusterIdentity { members: Vec::new(), ..view.clone() }, None);
         assert_eq!(node.begin(&mut files), Ok(true));
+        node.observe(view, None);
         self.hosts.insert(host, node);
     }
 

@@ -198,6 +198,35 @@ fn wiped_nodes_do_not_restore_second_cluster() {
     }
 }
 
+/// The last initial member crashes during a restore, after the first has reached it. It returns once
+/// the others serve, with or without the backup.
+fn late_member_joins_restored_cluster<S: Adds>(backup: &str, has_backup: bool) {
+    let (cluster, backup) = (Cluster::new(3), fixture(backup));
+    let start = |id| Node::<S>::start(cluster.config(id).restore(&backup)).unwrap();
+    let [first, last] = [0, 2].map(start);
+    wait("a connection", || [&first, &last].iter().all(|node| node.status().awaited == [1]));
+    drop(last);
+
+    let second = start(1);
+    assert_eq!(second.write_blocking((1, 1)).unwrap().0, 9);
+    let last = if has_backup { start(2) } else { Node::start(cluster.config(2)).unwrap() };
+    assert_eq!(sum(&last, 1), 9);
+    assert!(last.status().warnings.iter().all(|warning| warning.kind != "empty-log"));
+
+    drop(first);
+    assert_eq!(last.write_blocking((1, 1)).unwrap().0, 10);
+}
+
+#[test]
+fn member_that_crashed_during_restore_repeats_it() {
+    late_member_joins_restored_cluster::<Disk>("backup-1-disk.bin", true);
+}
+
+#[test]
+fn member_without_its_backup_joins_restored_cluster() {
+    late_member_joins_restored_cluster::<Sums<2>>("backup-1-memory.bin", false);
+}
+
 #[test]
 fn mismatched_backups_prevent_bootstrap() {
     let (cluster, pods) = (Cluster::new(3), Pods::new());

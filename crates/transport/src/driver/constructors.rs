@@ -54,6 +54,7 @@ impl<P: Process> Driver<P> {
             sync_to: durable_to,
             is_started: false,
             is_disk_full: false,
+            has_intact_log: false,
             was_full: false,
             dropped: 0,
             bytes_max: None,

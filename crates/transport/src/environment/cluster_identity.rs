@@ -25,14 +25,15 @@ use crate::NodeId;
 ///     configured_members: members,
 ///     ..ClusterIdentity::default()
 /// };
-/// assert!(before_first_entry.waits_for_all && !before_first_entry.has_log);
+/// assert!(!before_first_entry.has_log);
 /// ```
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct ClusterIdentity {
     /// The random cluster ID, if the process keeps one in its log.
     pub cluster_id: Option<NonZeroU64>,
     /// The members according to the log, or to the configuration while the log is empty. An empty
-    /// list means that this node is waiting to be added.
+    /// list means that this node is waiting to be added. A node with an empty log starts only after it
+    /// has contacted each of them, or a member that has.
     pub members: Vec<NodeId>,
     /// Whether this node's log has entries. While it is empty, no replicated state depends on the
     /// node.
@@ -54,9 +55,6 @@ pub struct ClusterIdentity {
     /// The members in this node's configuration, which an operator may have edited since the
     /// bootstrap.
     pub configured_members: Vec<NodeId>,
-    /// Whether a node with an empty log must have contacted each of `members` before it starts.
-    /// Default: `true`.
-    pub waits_for_all: bool,
     /// The fingerprint of a backup that this node has loaded, and stores when it starts. It must
     /// exceed `u32::MAX`, and the log must then have no first entry. The environment stores it in
     /// place of the initial members.
@@ -70,21 +68,4 @@ pub struct Leader {
     pub term: u64,
     /// The node.
     pub id: NodeId,
-}
-
-impl Default for ClusterIdentity {
-    fn default() -> Self {
-        Self {
-            cluster_id: None,
-            members: Vec::new(),
-            has_log: false,
-            commit_index: 0,
-            leader: None,
-            was_member: false,
-            initial_members: Vec::new(),
-            configured_members: Vec::new(),
-            waits_for_all: true,
-            backup: None,
-        }
-    }
 }

@@ -8,6 +8,7 @@ mod context;
 mod contract;
 mod driver;
 mod driver_setup;
+mod founding;
 #[cfg(feature = "codec")]
 mod frames;
 mod gate;

@@ -38,6 +38,8 @@ pub struct RaftChecks<P, T> {
     leaders: Leaders,
     rounds: Rounds,
     disk_checks: DiskChecks<P>,
+    /// The state on each wiped disk, which counted towards the quorums of its time.
+    lost_disks: Vec<Raft<T>>,
     bounded_log: BoundedLog<P, T>,
 }
 
@@ -50,6 +52,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             leaders: Leaders::default(),
             rounds: Rounds::default(),
             disk_checks: DiskChecks::new(),
+            lost_disks: Vec::new(),
             bounded_log: BoundedLog::new(raft),
         }
     }
@@ -84,6 +87,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             self.committed_is_durable(checker, cluster)?;
         }
         Ok(())
+    }
+
+    /// Notes the state that a disk held before it was wiped.
+    pub fn note_lost_disk(&mut self, raft: Raft<T>) {
+        self.lost_disks.push(raft);
     }
 
     /// Checks that the crash has lost no committed entry.
@@ -125,7 +133,8 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
-        checker.committed_is_durable(recovered.iter().map(self.raft)).map_err(broken)
+        let disks = recovered.iter().map(self.raft).chain(&self.lost_disks);
+        checker.committed_is_durable(disks).map_err(broken)
     }
 }
 

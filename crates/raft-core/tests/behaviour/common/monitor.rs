@@ -35,6 +35,7 @@ impl Durable {
 
     fn apply(&mut self, record: &Record<u64>) {
         match record {
+            Record::Founding(_) => {}
             Record::Ballot { term, vote } => (self.term, self.vote) = (*term, *vote),
             Record::Append(batch) => {
                 self.truncate_from(batch.first());

@@ -40,6 +40,7 @@ pub(crate) trait Program {
 pub(crate) trait Node {
     fn step(&mut self, input: Input<'_>, now: Now) -> Result<(), String>;
     fn set_disk_full(&mut self, is_full: bool);
+    fn set_intact_log(&mut self, is_intact: bool);
     fn next_output(&mut self) -> Option<Output>;
     fn shut_down(self: Box<Self>, now: Now) -> Vec<Output>;
 
@@ -206,6 +207,10 @@ impl<A: Application> Node for DriverNode<A> {
 
     fn set_disk_full(&mut self, is_full: bool) {
         self.driver.set_disk_full(is_full);
+    }
+
+    fn set_intact_log(&mut self, is_intact: bool) {
+        self.driver.set_intact_log(is_intact);
     }
 
     fn next_output(&mut self) -> Option<Output> {

@@ -441,6 +441,7 @@ impl Step<'_, '_> {
         process.is_changed = true;
         process.is_unchecked = true;
         node.set_disk_full(self.env.machine(self.host).volume.is_full);
+        node.set_intact_log(process.lifecycle.vouches_for_log());
         node.step(input, Now { monotonic: self.cx.now(), wall: self.cx.wall() })
     }
 

@@ -13,6 +13,7 @@ mod quorum_loss;
 mod reader;
 mod small_limits;
 mod transfers;
+mod wipes;
 mod workload;
 
 use std::cell::RefCell;
@@ -21,15 +22,16 @@ use std::time::Duration;
 
 use concord_harness::case::{Case, nanos};
 use concord_harness::clients::Clients;
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
 use concord_harness::raft_checks::{RetentionCap, membership};
 use concord_harness::raft_events::{RaftEvents, sent};
-use concord_harness::system::{About, SeedRun, System};
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::Row;
-use simulator::{Choices, Environment, OperatorPlan, Outcome, Settings, Tape};
+use simulator::{Choices, Environment, FaultSet, OperatorPlan, Outcome, Settings, Tape};
 use transport::NodeId;
 use transport::environment::Choose;
 
@@ -42,6 +44,7 @@ use self::node::{KvConfig, KvNode};
 use self::operator::{ACTION_COUNT, Operator};
 use self::reader::Reader;
 use self::small_limits::SmallLimits;
+use self::wipes::Wipes;
 use self::workload::RaftWorkload;
 use crate::error::TestbedError;
 use crate::sim::rows;
@@ -140,7 +143,14 @@ impl System for Raft {
         load::LEARNER_READ,
         quorum_loss::SEVERAL_SURVIVORS,
         quorum_loss::ENTRIES_LOST,
+        wipes::STAYS_OUT,
     ];
+
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
+
+    fn faults() -> FaultSet {
+        faults_and_lost_disks()
+    }
 
     fn limits(choices: &mut impl Choose) -> Limits {
         let mut limits = Limits {
@@ -246,7 +256,11 @@ impl System for Raft {
         let members = Members::majority((0..case.nodes).map(NodeId)).ok();
         let members = members.filter(|_| limits.is_operated && case.nodes > 1);
         let contacts = Rc::new(RefCell::new(Contacts::new(limits.lease_drift_per_mille.is_some())));
+        // The operator's membership changes do not take a node that stays out into account.
+        let wipes =
+            Rc::new(RefCell::new(Wipes::new(!limits.is_operated || limits.has_fixed_members)));
         let workload = RaftWorkload {
+            wipes: Rc::clone(&wipes),
             clients: Clients::new(
                 case,
                 Self::CHAOS,
@@ -264,7 +278,7 @@ impl System for Raft {
 
         let is_caught_up = Rc::clone(&workload.is_caught_up);
         let quorum_loss = limits.quorum_loss_ms.map(|_| Rc::clone(&workload.quorum_loss));
-        (workload, Invariants::new(limits, contacts, is_caught_up, quorum_loss))
+        (workload, Invariants::new(limits, contacts, is_caught_up, quorum_loss, wipes))
     }
 
     fn rows(kv: &KvNode) -> Vec<Row> {

@@ -7,7 +7,8 @@
 //! | durability, acknowledgements and quorums | as listed in `raft_checks` |
 //! | a voter honours a lease: see `contacts` | after every step |
 //! | a database equals the result of applying the log up to its applied index | at startup, and after a snapshot is installed |
-//! | all stores have the same contents | at the end |
+//! | only a wiped node stays out: see `wipes` | after every step |
+//! | all other stores have the same contents | at the end |
 //!
 //! After a forced recovery, the checks of `quorum_loss` replace all of these.
 
@@ -29,6 +30,7 @@ use super::Limits;
 use super::contacts::Contacts;
 use super::quorum_loss::{Phase, QuorumLoss};
 use super::transfers::Transfers;
+use super::wipes::{STAYS_OUT, Wipes, stays_out};
 use super::{KvConfig, KvNode};
 
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
@@ -52,6 +54,7 @@ pub(crate) struct Invariants {
     /// the log size, after which this is `None`.
     is_caught_up: Option<Rc<Cell<bool>>>,
     quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
+    wipes: Rc<RefCell<Wipes>>,
     /// An empty state machine, on which the committed log is replayed to determine the write order.
     /// Set at the end of the run.
     pub(super) empty: Option<Machine>,
@@ -63,6 +66,7 @@ impl Invariants {
         contacts: Rc<RefCell<Contacts>>,
         is_caught_up: Rc<Cell<bool>>,
         quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
+        wipes: Rc<RefCell<Wipes>>,
     ) -> Self {
         Self {
             checker: InvariantChecker::new(),
@@ -77,6 +81,7 @@ impl Invariants {
             contacts,
             is_caught_up: Some(is_caught_up),
             quorum_loss,
+            wipes,
             empty: None,
         }
     }
@@ -181,6 +186,7 @@ impl Observer<KvNode> for Invariants {
 
         if let Some(kv) = cluster.process(node) {
             self.observe(kv.raft())?;
+            self.wipes.borrow().check(kv.raft())?;
             self.check_growth(node, kv, cluster)?;
             if let Some(cap) = &mut self.retention_cap {
                 cap.after_step(kv.raft())?;
@@ -229,6 +235,9 @@ impl Observer<KvNode> for Invariants {
             quorum_loss.borrow_mut().after_crash(node, self.checker.committed(), cluster)?;
         }
 
+        for raft in self.wipes.borrow_mut().lost.drain(..) {
+            self.checks.note_lost_disk(raft);
+        }
         self.checker.forget(node);
         self.snapshots.remove(&node);
         self.last_positions.remove(&node);
@@ -244,8 +253,9 @@ impl Observer<KvNode> for Invariants {
         }
         self.checks.at_end(self.snapshot_interval(cluster), &self.checker, cluster)?;
 
-        let nodes: Vec<&KvNode> =
-            cluster.nodes().filter_map(|node| cluster.process(node)).collect();
+        let nodes = cluster.nodes().filter_map(|node| cluster.process(node));
+        let (wiped, nodes): (Vec<_>, Vec<_>) = nodes.partition(|kv| stays_out(kv.raft()));
+        self.situations.add(STAYS_OUT, wiped.len() as u64);
         for pair in nodes.windows(2) {
             let [one, two] = pair else { continue };
             log_matching(one.raft().log(), two.raft().log()).map_err(broken)?;

@@ -26,6 +26,7 @@ use raft_core::{Index, Raft, Term};
 use simulator::Violation;
 use transport::{FinalEvent, NodeId, RequestId, Time};
 
+use super::wipes::stays_out;
 use super::workload::{Cx, newest_leader};
 use super::{KvNode, Limits};
 
@@ -319,7 +320,9 @@ impl Load {
     /// Records a transfer by the leader `from`, and returns the successor to name.
     fn begin_handover(&mut self, from: NodeId, cx: &Cx<'_>) -> Option<NodeId> {
         let leader = cx.process(from)?.raft();
-        let others = leader.members()?.voters().members().copied().filter(|&id| id != from);
+        let voters = leader.members()?.voters();
+        let others = members(leader, cx).map(|member| member.config().id());
+        let others = others.filter(|id| *id != from && voters.contains(id));
         let to = others.max().filter(|_| self.names_successor);
         self.handover = Some(Handover { from, to, term: leader.term() });
         to
@@ -348,8 +351,8 @@ impl Load {
     }
 }
 
-/// The running voters and learners of a leader.
+/// The running voters and learners of a leader, without those that have lost their disks.
 fn members<'a>(leader: &Raft<Command>, cx: &'a Cx<'_>) -> impl Iterator<Item = &'a Raft<Command>> {
     let ids = leader.members().into_iter().flat_map(raft_core::Members::ids);
-    ids.filter_map(|node| cx.process(node)).map(KvNode::raft)
+    ids.filter_map(|node| cx.process(node)).map(KvNode::raft).filter(|raft| !stays_out(raft))
 }

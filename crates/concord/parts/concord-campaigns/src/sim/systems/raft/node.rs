@@ -49,6 +49,14 @@ impl KvConfig {
         }
     }
 
+    /// This configuration with a new, empty database, if it has one.
+    pub(super) fn without_database_contents(self) -> Self {
+        match self.disk {
+            Some(disk) => Self::on_disk(self.kv, disk.snapshots, disk.snapshot_entries),
+            None => self,
+        }
+    }
+
     /// The state machine before the first entry.
     pub(super) fn empty(&self) -> Machine {
         Machine::new(&self.kv)

@@ -15,15 +15,16 @@ use std::time::Duration;
 use concord_harness::clients::{Clients, SETTLED, any_node};
 use kv::{Command, Event};
 use raft_core::{Raft, Role};
-use simulator::{Workload, WorkloadContext};
+use simulator::{Cluster, Workload, WorkloadContext};
 use transport::{NodeId, Time};
 
-use super::KvNode;
 use super::clients::Sessions;
 use super::load::Load;
 use super::operator::Operator;
 use super::quorum_loss::{self, Phase, QuorumLoss};
 use super::reader::Reader;
+use super::wipes::Wipes;
+use super::{KvConfig, KvNode};
 
 pub(super) type Cx<'a> = WorkloadContext<'a, KvNode>;
 
@@ -42,6 +43,7 @@ pub(crate) struct RaftWorkload {
     pub(super) is_caught_up: Rc<Cell<bool>>,
     pub(super) quorum_loss: Rc<RefCell<QuorumLoss>>,
     pub(super) quorum_loss_after: Option<Duration>,
+    pub(super) wipes: Rc<RefCell<Wipes>>,
 }
 
 impl RaftWorkload {
@@ -123,6 +125,10 @@ impl Workload<KvNode> for RaftWorkload {
             operator.on_crash(node);
         }
         self.clients.on_crash(node, cx);
+    }
+
+    fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, KvNode>) -> Option<KvConfig> {
+        self.wipes.borrow_mut().wipe(node, cluster)
     }
 
     fn on_triggered_fault(&mut self, _: NodeId, _: &'static str, cx: &mut Cx<'_>) {
