@@ -5,6 +5,9 @@
 #[doc = include_str!("../docs/environments.md")]
 pub mod environments {}
 
+#[doc = include_str!("../docs/founding.md")]
+pub mod founding {}
+
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 

@@ -106,6 +106,21 @@ fn restoring_node_looks_empty_before_start() {
 }
 
 #[test]
+fn node_that_has_founded_an_empty_cluster_restores() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let restoring = backup(file.path(), 5);
+
+    let mut cluster = Cluster::<Server>::new(IDS, settings::<Old>);
+    IDS.into_iter().for_each(|node| cluster.restart(node).unwrap());
+    cluster.settle().unwrap();
+    assert!(matches!(cluster.nodes()[&IDS[0]].disk().durable()[0].record, Record::Founding(_)));
+
+    let mut test = Test { cluster, requests: 0 };
+    IDS.into_iter().for_each(|node| test.reboot(restoring(node)));
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(6));
+}
+
+#[test]
 fn node_without_entries_restores_and_keeps_its_vote() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let restoring = backup(file.path(), 5)(IDS[0]);
