@@ -152,6 +152,9 @@ impl Config {
     /// Sets how long an idle node waits before it polls a peer for the decision, or completes a
     /// proposal that it has accepted. Each wait is a random time of one to two intervals.
     ///
+    /// In [`Groups`](transport::groups::Groups), many idle instances poll less often: together about
+    /// as often as 64 would.
+    ///
     /// # Errors
     ///
     /// The interval is zero.

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem::size_of_val;
+use core::mem::{needs_drop, size_of_val};
 
 /// A value on which nodes agree. A clone should be cheap: share large contents.
 ///
@@ -18,9 +18,35 @@ use core::mem::size_of_val;
 pub trait Value: Clone + Eq {
     /// The approximate encoded size of the value in bytes.
     ///
-    /// The default is its inline size. Override it for a type that contains pointers or `usize`:
-    /// that size ignores heap data, and differs between platforms.
+    /// The default is its inline size, which differs between platforms if the type contains a
+    /// `usize` or a reference. A type that owns heap data must define this method:
+    ///
+    /// ```compile_fail,E0080
+    /// use paxos_core::Value;
+    /// #[derive(Clone, Eq, PartialEq)]
+    /// struct Leader(String);
+    /// impl Value for Leader {}
+    /// Leader("n1".into()).weight_bytes();
+    /// ```
+    ///
+    /// ```
+    /// use paxos_core::Value;
+    /// #[derive(Clone, Eq, PartialEq)]
+    /// struct Leader(String);
+    /// impl Value for Leader {
+    ///     fn weight_bytes(&self) -> usize {
+    ///         self.0.len()
+    ///     }
+    /// }
+    /// assert_eq!(Leader("n1".into()).weight_bytes(), 2);
+    /// ```
     fn weight_bytes(&self) -> usize {
+        const {
+            assert!(
+                !needs_drop::<Self>(),
+                "this value may own heap data: define `Value::weight_bytes` for it"
+            );
+        }
         size_of_val(self)
     }
 }

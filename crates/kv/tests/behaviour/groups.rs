@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kv::{Ask, Event, Kv, Reply, Request, SessionId};
-use raft_core::{Record, Role};
+use raft_core::Role;
 use transport::cluster::{Cluster, Node};
 use transport::groups::{self, Config, GroupId, Groups};
 use transport::{NodeId, RequestId};
@@ -23,7 +23,6 @@ impl Stores {
         let node = |id: NodeId| {
             let config = config(id.0, 3).snapshot_entries(10).unwrap();
             Config::new((0..groups).map(|group| (GroupId(group), config.clone())))
-                .weigh(Record::weight_bytes)
                 .log_bytes(20_000)
         };
         let cluster = Cluster::new(ids, node).start().unwrap();

@@ -234,47 +234,6 @@ impl<V: Value> Paxos<V> {
         self.activity = Activity::BackingOff { due };
     }
 
-    /// Stops proposing until a request arrives or the poll timer expires.
-    pub(super) fn become_quiet(&mut self, cx: &mut Context<'_, Self>) {
-        self.failures = 0;
-
-        // A single node has no peer to poll. In a cluster, the random delay keeps the acceptors of
-        // an unfinished proposal from all starting a ballot at once.
-        let interval_ns = self.config.poll_interval_ns;
-        let poll_due = if self.config.quorums().size() == 1 && self.acceptor.accepted().is_none() {
-            Time::MAX
-        } else {
-            let jitter_ns = cx.choose(interval_ns);
-            cx.now().plus_nanos(interval_ns).plus_nanos(jitter_ns)
-        };
-        self.activity = Activity::Quiet { poll_due };
-    }
-
-    /// Handles the poll timer. A node that has accepted a value completes that proposal, because
-    /// its proposer may have crashed. Any other node polls a random peer.
-    pub(super) fn on_poll_timeout(&mut self, cx: &mut Context<'_, Self>) {
-        if self.acceptor.accepted().is_some() && self.next_ballot().is_some() {
-            return self.begin_ballot(cx);
-        }
-
-        // The announcement of the decision is never retransmitted, so a node that missed it has to
-        // poll.
-        self.poll_random_peer(cx);
-        self.become_quiet(cx);
-    }
-
-    pub(super) fn poll_random_peer(&self, cx: &mut Context<'_, Self>) {
-        let id = self.config.id();
-        let quorums = self.config.quorums();
-        let index = cx.choose(quorums.size().saturating_sub(1) as u64);
-        let mut peers = quorums.members().copied().filter(|&node| node != id);
-        if let Ok(index) = usize::try_from(index)
-            && let Some(peer) = peers.nth(index)
-        {
-            cx.send_early(peer, Message::Ask);
-        }
-    }
-
     /// Retransmits to the acceptors that have not responded, with exponential backoff.
     pub(super) fn resend(&mut self, cx: &mut Context<'_, Self>) {
         let wait_max_ns = self.resend_wait_max_ns();

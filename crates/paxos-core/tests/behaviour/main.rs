@@ -5,6 +5,7 @@ mod common;
 mod environment;
 mod hostile;
 mod invariants;
+mod keys;
 mod learn;
 mod loss_marker;
 mod outcomes;

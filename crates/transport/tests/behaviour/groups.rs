@@ -166,7 +166,7 @@ type TestCluster = Cluster<Groups<TestNode>>;
 /// A configuration that starts compaction at 25 records.
 fn config(groups: &[GroupId]) -> Config<TestNode> {
     let groups = groups.iter().map(|&group| (group, ()));
-    Config::new(groups).weigh(|_| 8).log_bytes(1_000)
+    Config::new(groups).log_bytes(1_000)
 }
 
 fn start_cluster(groups: &[GroupId]) -> TestCluster {
