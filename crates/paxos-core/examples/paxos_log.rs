@@ -1,4 +1,5 @@
-//! A replicated log with one Paxos instance for each slot. `Groups` runs the instances of a node.
+//! A replicated log with one Paxos instance for each slot. `Groups` runs the instances of a node,
+//! and opens each at its first request or message.
 //!
 //! Every slot costs both phases of Paxos. For a log with a stable leader, use `raft-core`.
 //!
@@ -13,25 +14,22 @@ use paxos_core::{Config, Paxos, QuorumSystem, Request};
 
 type Node = Groups<Paxos<String>>;
 
-const SLOTS: u64 = 8;
-
 /// Proposes `value` for one slot after another, until it is chosen. Values must be distinct.
 fn append(cluster: &mut Cluster<Node>, node: NodeId, value: &str) -> Result<(), Box<dyn Error>> {
-    for slot in 0..SLOTS {
-        let group = GroupId(slot);
+    for slot in 0.. {
         if decided(cluster, node, slot).is_some() {
             continue;
         }
         let request = Request::Propose { id: RequestId(slot), value: value.to_owned() };
-        cluster.request(node, groups::Request::Ask { group, request })?;
+        cluster.request(node, groups::Request::Ask { group: GroupId(slot), request })?;
         cluster.run_until(|cluster| decided(cluster, node, slot).is_some())?;
         if decided(cluster, node, slot) == Some(value) {
             println!("{node} appends {value:?} in slot {slot}");
-            return Ok(cluster.settle()?);
+            break;
         }
         println!("{node} finds slot {slot} taken");
     }
-    Err("the log is full".into())
+    Ok(cluster.settle()?)
 }
 
 fn decided(cluster: &Cluster<Node>, node: NodeId, slot: u64) -> Option<&str> {
@@ -41,10 +39,9 @@ fn decided(cluster: &Cluster<Node>, node: NodeId, slot: u64) -> Option<&str> {
 fn main() -> Result<(), Box<dyn Error>> {
     let nodes @ [a, b, c] = [0, 1, 2].map(NodeId);
     let quorums = QuorumSystem::majority(nodes)?;
-    // An instance decides only if a quorum has opened it. `groups::Request::Open` adds more slots.
     let config = |node| {
         let paxos = Config::new(node, quorums.clone()).expect("the node is a member");
-        groups::Config::new((0..SLOTS).map(|slot| (GroupId(slot), paxos.clone())))
+        groups::Config::new(node, nodes).on_demand(move |_slot| Some(paxos.clone()))
     };
     let mut cluster = Cluster::<Node>::new(nodes, config).start()?;
 
@@ -55,7 +52,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     append(&mut cluster, c, "z = 3")?;
 
     for node in nodes {
-        let log: Vec<&str> = (0..SLOTS).map_while(|slot| decided(&cluster, node, slot)).collect();
+        let log: Vec<&str> = (0..).map_while(|slot| decided(&cluster, node, slot)).collect();
         println!("{node}: {log:?}");
         assert_eq!(log, ["x = 1", "y = 2", "z = 3"]);
     }

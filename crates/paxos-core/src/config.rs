@@ -1,8 +1,10 @@
 //! Node configuration: quorums, timeouts and limits.
 
+use alloc::sync::Arc;
 use core::time::Duration;
 
 use quorum::QuorumSystem;
+use transport::founding::Membership;
 use transport::{LimitError, Limits, NodeId};
 
 /// Upper bound on the overhead of a message or record: two ballots, tags and a length.
@@ -42,6 +44,8 @@ const VALUE_BYTES_MAX: usize = (1 << 20) - OVERHEAD_BYTES;
 pub struct Config {
     id: NodeId,
     quorums: QuorumSystem<NodeId>,
+    /// `quorums` in the form that the log stores. Clones and records share it.
+    pub(crate) membership: Arc<Membership>,
     pub(crate) resend_interval_ns: u64,
     pub(crate) backoff_min_ns: u64,
     pub(crate) backoff_max_ns: u64,
@@ -93,7 +97,8 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Creates a configuration with the defaults above.
+    /// Creates a configuration with the defaults above. `quorums` is the same on all members, and
+    /// never changes.
     ///
     /// # Errors
     ///
@@ -103,9 +108,11 @@ impl Config {
             return Err(ConfigError::NotAMember { id });
         }
 
+        let membership = Membership::new(quorums.members().copied(), quorums.fingerprint());
         Ok(Self {
             id,
             quorums,
+            membership: Arc::new(membership),
             resend_interval_ns: 50_000_000,
             backoff_min_ns: 10_000_000,
             backoff_max_ns: 1_000_000_000,
@@ -208,11 +215,12 @@ impl Config {
 
     /// The maximum size of a record, in the same encoding.
     #[must_use]
-    pub const fn record_bytes_max(&self) -> usize {
-        self.frame_bytes_max()
+    pub fn record_bytes_max(&self) -> usize {
+        // A record of the members has a fingerprint, tags and at most five bytes for each ID.
+        self.frame_bytes_max().max(16 + 5 * self.quorums.size())
     }
 
-    /// Sets the maximum number of records between two checkpoints.
+    /// Sets the maximum number of promises and acceptances between two checkpoints.
     ///
     /// # Errors
     ///
@@ -222,13 +230,14 @@ impl Config {
         Ok(self)
     }
 
-    /// Declares that an empty log means lost storage, not a new node.
+    /// Declares that an empty log means lost storage. Without this setting, a node whose log is empty
+    /// stays out of a cluster that exists.
     ///
     /// With this setting, a node without records does not participate until every other member has
     /// sent its acceptor state. Until then it rejects requests with
     /// [`Refusal::Rejoining`](crate::Refusal::Rejoining). A node with records rejoins only if it
-    /// has detected a loss itself, so the setting can stay on for this instance. Do not set it for
-    /// a new instance, such as a new key, where the nodes would wait for each other forever.
+    /// has detected a loss itself, so the setting can stay on. Do not set it at the first start of a
+    /// cluster, which then never begins.
     ///
     /// ```
     /// use paxos_core::quorum::QuorumSystem;

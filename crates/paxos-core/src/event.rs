@@ -112,10 +112,11 @@ pub enum Event<V> {
     /// [`Refusal::RecordsLost`]. Emitted once between restarts, before the pending requests are
     /// rejected.
     ///
-    /// The node stops at once, but emits the event only when the stop is durable. After a plain
-    /// restart it stays stopped, and emits the event again.
+    /// After a plain restart it stays stopped, and emits the event again. A node with an empty log
+    /// does so once a peer has responded.
     RecordsLost {
-        /// The ballot of this node that a peer reported, and of which it has no record.
+        /// The ballot of this node that a peer reported, and of which it has no record. Its round is
+        /// 0 if the node has found its whole log missing.
         ballot: Ballot,
     },
 }
@@ -165,10 +166,14 @@ pub enum Refusal {
     /// [`Paxos::awaited`](crate::Paxos::awaited).
     #[error("this node lost its disk and waits for the state of every other member")]
     Rejoining,
-    /// A peer reported a ballot of this node of which the node has no record, so its storage was
-    /// lost or rolled back. The node has stopped participating. Restart it with
+    /// The node's log is empty although its cluster exists, or lacks one of its own ballots that a
+    /// peer has reported. So its storage was lost or rolled back, or the node was added to the member
+    /// list. It has stopped participating: see
     /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
-    #[error("this node has lost records: a peer reported one of its ballots that it does not know")]
+    #[error(
+        "this node has lost records: mount its disk, or restart it with `replaces_lost_disk` and \
+         the original member list"
+    )]
     RecordsLost,
     /// The node was shut down.
     #[error("the node has stopped")]

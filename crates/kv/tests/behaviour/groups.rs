@@ -22,7 +22,8 @@ impl Stores {
         let ids = [1, 2, 3].map(NodeId);
         let node = |id: NodeId| {
             let config = config(id.0, 3).snapshot_entries(10).unwrap();
-            Config::new((0..groups).map(|group| (GroupId(group), config.clone())))
+            Config::new(id, ids)
+                .groups((0..groups).map(|group| (GroupId(group), config.clone())))
                 .log_bytes(20_000)
         };
         let cluster = Cluster::new(ids, node).start().unwrap();

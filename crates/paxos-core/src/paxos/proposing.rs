@@ -57,7 +57,7 @@ impl<V: Value> Paxos<V> {
         self.broadcast(&Message::Prepare { ballot }, cx);
     }
 
-    fn next_ballot(&self) -> Option<Ballot> {
+    pub(super) fn next_ballot(&self) -> Option<Ballot> {
         let highest = self.acceptor.promised().max(self.preempted_by);
         Ballot::above(highest, self.config.id())
     }
@@ -197,8 +197,7 @@ impl<V: Value> Paxos<V> {
     /// Persists the decision, completes the pending requests, and ends the proposer and acceptor
     /// roles.
     fn finish(&mut self, value: V, cx: &mut Context<'_, Self>) {
-        let keep_from = cx.last_token().next();
-        cx.checkpoint(Record::Decided(value.clone()), keep_from);
+        self.checkpoint(Record::Decided(value.clone()), cx);
 
         self.acceptor = Acceptor::new();
         self.offer = None;

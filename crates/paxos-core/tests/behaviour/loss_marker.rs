@@ -26,6 +26,7 @@ fn stopped(evidence: Record<u64>) -> Cluster<Paxos<u64>> {
     let mut cluster = Cluster::new(NODES, config);
     cluster.replace_disk(LOST, [accepted(Ballot::new(1, LOST), 1)]).unwrap();
     cluster.replace_disk(NODES[1], [evidence]).unwrap();
+    cluster.replace_disk(NODES[2], [Record::Promised(Ballot::new(1, LOST))]).unwrap();
     let mut cluster = cluster.start().unwrap();
 
     cluster.sync_at_once(false);
@@ -59,7 +60,7 @@ fn loss_is_reported_once_it_is_durable() {
     assert!(cluster.wire.is_empty());
 
     // Earlier releases reject every round above the last.
-    let marker = &cluster.nodes()[&LOST].disk().durable()[1].record;
+    let marker = &cluster.nodes()[&LOST].disk().durable().last().unwrap().record;
     assert_eq!(*marker, Record::Promised(Ballot::new(0x4c4f_0000_0000_0007, LOST)));
 }
 

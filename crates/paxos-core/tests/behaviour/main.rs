@@ -3,6 +3,7 @@
 mod allocations;
 mod common;
 mod environment;
+mod founding;
 mod hostile;
 mod invariants;
 mod keys;

@@ -2,9 +2,10 @@
 //! undeclared loss stops.
 
 use crate::common::clients::Outcome;
-use crate::common::{Net, ballot, majority, proposal};
+use crate::common::{Net, ballot, founding_record, majority, proposal};
 use paxos_core::{Config, Event, Message, Paxos, Phase, RecoverError, Refusal};
 use quorum::QuorumSystem;
+use transport::founding::Stage;
 use transport::{NodeId, Process, Recover, RequestId};
 
 /// The rounds that a node skips when it rejoins.
@@ -277,8 +278,9 @@ fn crash_before_fsync_restarts_rejoin() {
     net.restart(2);
     assert_eq!(net.node(2).phase(), Phase::Rejoining);
 
+    // The members and the checkpoint survive.
     replace_disk(&mut net, 2);
-    net.crash(2, 1);
+    net.crash(2, 2);
     net.restart(2);
     assert_eq!(net.node(2).phase(), Phase::Quiet);
     assert!(net.node(2).acceptor().promised() > Some(crate::common::ballot(HIGH_ROUND, 2)));
@@ -417,7 +419,7 @@ fn single_node_write_quorum_cannot_rejoin() {
     }
 }
 
-/// A disk was replaced without `replaces_lost_disk`. Each of these messages contains a ballot that
+/// A disk was rolled back. Each of these messages contains a ballot that
 /// the node used before the loss.
 #[test]
 fn unknown_own_ballot_stops_node() {
@@ -456,8 +458,8 @@ fn unknown_own_ballot_stops_node() {
     }
 }
 
-/// End-to-end detection: the node proposes again, and a peer that promised its earlier ballot
-/// responds with a nack.
+/// End-to-end detection: the node starts from an old copy of its log and proposes again. A peer that
+/// promised its earlier ballot responds with a nack.
 #[test]
 fn nack_reveals_undeclared_disk_loss() {
     let mut net = Net::new(3);
@@ -470,6 +472,7 @@ fn nack_reveals_undeclared_disk_loss() {
     net.wire.clear();
 
     net.lose_disk(0);
+    net.replace_disk(NodeId(0), [founding_record(Stage::Founded)]).unwrap();
     net.restart(0);
     let request = net.propose(0);
     net.deliver_link(0, 1);

@@ -23,7 +23,7 @@ fn probes_keep_their_encoding() {
 fn message_variants_keep_their_indexes() {
     assert_variants::<Message<u64>>(
         "Prepare Promise Accept Accepted Refused Decided Ask Question Answer Rejoin State Probe \
-         Receipt",
+         Receipt Founding",
     );
 }
 
@@ -46,7 +46,7 @@ fn stored_probe_of_0_1_7_is_an_ordinary_query() {
 
 #[test]
 fn record_variants_keep_their_indexes() {
-    assert_variants::<Record<u64>>("Promised Accepted State Decided");
+    assert_variants::<Record<u64>>("Promised Accepted State Decided Founding Members");
 }
 
 #[test]

@@ -6,4 +6,6 @@ mod common;
 mod explore;
 mod explore_loss;
 mod large_values;
+mod many_keys;
 mod random;
+mod wiped_disks;

@@ -48,6 +48,6 @@ fn configuration_of_another_node_is_rejected() {
     let error = Some(DriverError::ForeignConfig { node, configured });
     assert_eq!(first_error::<Raft<u64>>(node, &config), error);
 
-    let config = groups::Config::new([(GroupId(1), config)]);
+    let config = groups::Config::new(node, [node]).groups([(GroupId(1), config)]);
     assert_eq!(first_error::<Groups<Raft<u64>>>(node, &config), error);
 }

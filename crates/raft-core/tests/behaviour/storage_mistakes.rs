@@ -85,7 +85,7 @@ fn interleaved_groups_with_external_snapshots_open() {
     let ids = [1, 2, 3].map(GroupId);
     let config = |states: [Position; 3]| {
         let configs = states.map(|state| alone().external_snapshots(state));
-        groups::Config::new(ids.into_iter().zip(configs)).log_bytes(1)
+        groups::Config::new(ONE, [ONE]).groups(ids.into_iter().zip(configs)).log_bytes(1)
     };
     let empty = config(Default::default());
     let mut cluster = Cluster::<Groups<Raft>>::new([ONE], |_| empty.clone()).start().unwrap();
@@ -120,7 +120,8 @@ fn interleaved_groups_with_external_snapshots_open() {
 #[test]
 fn groups_keep_entries_of_reordered_log() {
     let [idle, busy] = [1, 2].map(GroupId);
-    let config = groups::Config::new([(idle, alone()), (busy, alone())]).log_bytes(1);
+    let config =
+        groups::Config::new(ONE, [ONE]).groups([(idle, alone()), (busy, alone())]).log_bytes(1);
     let mut disk = Disk::default();
     let mut last = Index(0);
 

@@ -172,7 +172,8 @@ fn oversized_snapshot_raises_warning() {
 #[test]
 fn wrapped_replica_rejects_an_undecodable_command() {
     let group = GroupId(1);
-    let config = groups::Config::new([(group, Config::new(raft(1, &[1]), Blob::default()))]);
+    let config = groups::Config::new(NodeId(1), [NodeId(1)])
+        .groups([(group, Config::new(raft(1, &[1]), Blob::default()))]);
     let mut node = Driver::<Groups<Routed<Blob>>>::recover(NodeId(1), &config, vec![], 1).unwrap();
     node.fit(Limits::new(1 << 24).verified_by(Bincode::verify)).unwrap();
 

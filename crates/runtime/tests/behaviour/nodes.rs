@@ -216,7 +216,8 @@ fn groups_share_log_and_fsyncs() {
     let dir = tempfile::tempdir().unwrap();
     let all = || (0..200).map(GroupId);
     let start = |sender: mpsc::Sender<u64>| {
-        let groups = groups::Config::<Collector>::new(all().map(|group| (group, vec![])));
+        let groups = groups::Config::<Collector>::new(NodeId(1), [NodeId(1)])
+            .groups(all().map(|group| (group, vec![])));
         let handler = move |event| {
             let groups::Event::Told { group, event } = event else {
                 panic!("unexpected event: {event:?}");

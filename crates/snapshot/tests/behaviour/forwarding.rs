@@ -221,7 +221,7 @@ fn every_wrapper_forwards_every_provided_item() {
     let per_group =
         ["cluster_identity", "peers", "change_request", "change_outcome", "recover_from"];
     let group = GroupId(1);
-    let config = |probe| groups::Config::new([(group, probe)]);
+    let config = |probe| groups::Config::new(ID, [ID]).groups([(group, probe)]);
     let request = |request| groups::Request::Ask { group, request };
     assert_eq!(forwarded::<Groups<Probe>>(config, request), &all - &per_group.into());
 }

@@ -106,7 +106,10 @@ fn oversized_report_blocks_no_message() {
 fn limit_applies_inside_wrappers() {
     let group = GroupId(7);
     let run = |bytes_max| {
-        let config = |id| groups::Config::new([(group, TracedConfig::new(id, NODES, config(id)))]);
+        let config = |id| {
+            groups::Config::new(id, [id])
+                .groups([(group, TracedConfig::new(id, NODES, config(id)))])
+        };
         let mut pair = Pair::<Groups<Traced<Node>>>::new(bytes_max, config);
         let request = SnapshotRequest::Take { id: RequestId(1) };
         assert!(pair.nodes[0].request(groups::Request::Ask { group, request }, Time::ZERO).is_ok());

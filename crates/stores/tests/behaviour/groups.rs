@@ -16,7 +16,8 @@ where
     P: Recover<Request = Request, Event = Event, Error: 'static, Record: Clone>,
 {
     let (ours, other) = (GroupId(1), GroupId(2));
-    let config = |id| Config::new([ours, other].map(|group| (group, config(id))));
+    let config =
+        |id| Config::new(id, MEMBERS).groups([ours, other].map(|group| (group, config(id))));
     let mut cluster = Cluster::<Groups<P>>::new(MEMBERS, config).start().unwrap();
 
     let mut call = |group, request| {

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | absent | recovery; the group is listed, or has records and opens on demand | unstarted |
 //! | absent | `Open`, or an input for a group that opens on demand; the node has room | running |
-//! | unstarted | its batch is due, or an input for it arrives | running |
+//! | unstarted | the node is founded; its batch is due, or an input for it arrives | running |
 //! | unstarted, running | `Close` | closed, durably |
 //! | absent | `Close` of a group that opens on demand | closed, durably |
 //!

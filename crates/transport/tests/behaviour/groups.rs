@@ -1,5 +1,6 @@
 //! Process groups: isolation between groups, and compaction of the shared log.
 
+mod founding;
 mod on_demand;
 
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ struct TestNode {
     wakes_forever: bool,
     woken: usize,
     starts: usize,
+    has_intact_log: bool,
     durable: Token,
     bytes_max: usize,
 }
@@ -99,7 +101,10 @@ impl Process for TestNode {
                 self.deadline = self.deadline.filter(|_| self.wakes_forever);
             }
             Input::Durable(token) => self.durable = token,
-            Input::Start => self.starts += 1,
+            Input::Start => {
+                self.starts += 1;
+                self.has_intact_log = cx.has_intact_log();
+            }
         }
     }
 
@@ -155,6 +160,7 @@ impl Recover for TestNode {
             wakes_forever,
             woken,
             starts: 0,
+            has_intact_log: false,
             durable: Token::NONE,
             bytes_max,
         })
@@ -165,12 +171,17 @@ type TestCluster = Cluster<Groups<TestNode>>;
 
 /// A configuration that starts compaction at 25 records.
 fn config(groups: &[GroupId]) -> Config<TestNode> {
+    config_of(NODE, groups)
+}
+
+/// The same for any node. Its list has no other node, so it founds at once.
+fn config_of(node: NodeId, groups: &[GroupId]) -> Config<TestNode> {
     let groups = groups.iter().map(|&group| (group, ()));
-    Config::new(groups).log_bytes(1_000)
+    Config::new(node, [node]).groups(groups).log_bytes(1_000)
 }
 
 fn start_cluster(groups: &[GroupId]) -> TestCluster {
-    Cluster::new([NODE, NodeId(2)], |_| config(groups)).start().unwrap()
+    Cluster::new([NODE, NodeId(2)], |node| config_of(node, groups)).start().unwrap()
 }
 
 fn submit(cluster: &mut TestCluster, group: GroupId, request: Action) {
@@ -249,18 +260,22 @@ fn partial_sync_notifies_group() {
     cluster.sync_at_once(false);
     submit(&mut cluster, A, Action::WriteAll(7, 3));
     cluster.sync_first(NODE, 2).unwrap();
-    assert_eq!(cluster.process(NODE).unwrap().get(A).unwrap().durable, Token(2));
+    assert_eq!(
+        cluster.process(NODE).unwrap().get(A).unwrap().durable,
+        Token(3),
+        "the node wrote token 1"
+    );
 }
 
 #[test]
 fn checkpoint_cannot_retain_dropped_record() {
     let mut cluster = start_cluster(&[A]);
     submit(&mut cluster, A, Action::Write(1));
-    submit(&mut cluster, A, Action::CheckpointFrom(2, Token(2)));
-    submit(&mut cluster, A, Action::CheckpointFrom(3, Token(1)));
+    submit(&mut cluster, A, Action::CheckpointFrom(2, Token(3)));
+    submit(&mut cluster, A, Action::CheckpointFrom(3, Token(2)));
 
     let newest = &cluster.nodes()[&NODE].disk().durable().last().unwrap().record;
-    assert_eq!(*newest, Record::Checkpoint { group: A, keep_from: Token(2), record: 3 });
+    assert_eq!(*newest, Record::Checkpoint { group: A, keep_from: Token(3), record: 3 });
 }
 
 #[test]
@@ -299,7 +314,7 @@ fn idle_group_does_not_block_truncation() {
     cluster.crash(NODE, 0).unwrap();
     cluster.restart(NODE).unwrap();
     let node = cluster.process(NODE).unwrap();
-    let first = Stored { token: Token(1), record: 7 };
+    let first = Stored { token: Token(2), record: 7 };
     assert_eq!(node.get(A).unwrap().recovered, [first]);
     assert_eq!(node.get(B).unwrap().recovered.len(), 1);
 }
@@ -348,7 +363,7 @@ fn later_writes_compact_an_fsync_backlog() {
     cluster.sync_at_once(false);
     (0..BACKLOG).for_each(|value| submit(&mut cluster, A, Action::Checkpoint(value, 0)));
     cluster.sync_first(NODE, BACKLOG as usize).unwrap();
-    assert_eq!(records(&cluster), BACKLOG as usize);
+    assert_eq!(records(&cluster), BACKLOG as usize + 1, "with the list of nodes");
 
     // Each write adds one record and scans four.
     cluster.sync_at_once(true);
@@ -396,7 +411,11 @@ fn message_waits_only_for_own_group() {
 
     let sent = |cluster: &TestCluster| -> Vec<(GroupId, u64)> {
         let messages = cluster.wire.iter().map(|envelope| &envelope.message);
-        messages.map(|message| (message.group, message.message)).collect()
+        let tagged = messages.filter_map(|message| match *message {
+            Message::Group { group, message } => Some((group, message)),
+            Message::Founding(_) => None,
+        });
+        tagged.collect()
     };
     assert_eq!(sent(&cluster), [(B, 2), (A, 4)]);
     cluster.sync(NODE).unwrap();
@@ -408,7 +427,7 @@ fn message_is_routed_to_its_group() {
     let mut cluster = start_cluster(&[A, B]);
     submit(&mut cluster, B, Action::Send(5));
     let (message, group) = (6, C);
-    cluster.inject(NodeId(2), NODE, Message { group, message }).unwrap();
+    cluster.inject(NodeId(2), NODE, Message::Group { group, message }).unwrap();
     cluster.settle().unwrap();
     assert_eq!(cluster.events(NodeId(2)), [Event::Told { group: B, event: 5 }]);
     assert_eq!(cluster.process(NodeId(2)).unwrap().ignored(), 1);
@@ -474,10 +493,10 @@ fn last_token_is_per_group() {
     submit(&mut cluster, B, Action::WriteAll(7, 5));
     cluster.take_events(NODE);
     submit(&mut cluster, A, Action::EmitLastToken);
-    assert_eq!(cluster.take_events(NODE), [Event::Told { group: A, event: 1 }]);
+    assert_eq!(cluster.take_events(NODE), [Event::Told { group: A, event: 2 }]);
     submit(&mut cluster, A, Action::Write(8));
     let written = &cluster.process(NODE).unwrap().get(A).unwrap().written;
-    assert_eq!(written[1].0, Token(7), "group B used tokens 2 to 6");
+    assert_eq!(written[1].0, Token(8), "group B used tokens 3 to 7");
 }
 
 #[test]
@@ -486,7 +505,7 @@ fn keep_from_is_clamped_to_checkpoint() {
     submit(&mut cluster, A, Action::Checkpoint(1, 0));
     submit(&mut cluster, A, Action::CheckpointFrom(2, Token(u64::MAX)));
     submit(&mut cluster, A, Action::Write(3));
-    submit(&mut cluster, A, Action::CheckpointFrom(4, Token(3)));
+    submit(&mut cluster, A, Action::CheckpointFrom(4, Token(4)));
     cluster.crash(NODE, 0).unwrap();
     cluster.restart(NODE).unwrap();
     let recovered = &cluster.process(NODE).unwrap().get(A).unwrap().recovered;
@@ -534,7 +553,8 @@ fn due_groups_are_woken_round_robin() {
 #[test]
 fn record_and_message_encoding_is_stable() {
     use transport::codec::{Bincode, Codec};
-    use transport::groups::Record;
+    use transport::founding::{self, Membership, Stage};
+    let membership = Membership::new([NODE, NodeId(2)], 0);
     let (group, token, record) = (GroupId(300), Token(2), 7_u64);
     let keep_from = Token(1);
     let records = [
@@ -543,13 +563,15 @@ fn record_and_message_encoding_is_stable() {
         Record::Moved { group, token, keep_from: Some(keep_from), record },
         Record::Closed { group },
         Record::Freed,
+        Record::Founding(founding::Record { stage: Stage::Founded, membership }),
     ];
-    let bytes: [&[u8]; 5] = [
+    let bytes: [&[u8]; 6] = [
         &[0, 251, 44, 1, 7],
         &[1, 251, 44, 1, 1, 7],
         &[2, 251, 44, 1, 2, 1, 1, 7],
         &[3, 251, 44, 1],
         &[4],
+        &[5, 3, 2, 1, 2, 0],
     ];
 
     let mut out = Vec::new();
@@ -561,8 +583,8 @@ fn record_and_message_encoding_is_stable() {
     }
 
     out.clear();
-    Bincode.encode(&Message { group, message: 9_u8 }, &mut out, 100).unwrap();
-    assert_eq!(out, [251, 44, 1, 9]);
+    Bincode.encode(&Message::Group { group, message: 9_u8 }, &mut out, 100).unwrap();
+    assert_eq!(out, [0, 251, 44, 1, 9]);
 }
 
 #[test]

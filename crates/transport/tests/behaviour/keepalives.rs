@@ -143,10 +143,15 @@ fn retransmission_waits_for_durable_record() {
 
 #[test]
 fn keepalives_are_per_group_until_close() {
-    let config = groups::Config::new([0, 1, 2].map(|group| (GroupId(group), ())));
+    let config =
+        groups::Config::joining(NodeId(1)).groups([0, 1, 2].map(|group| (GroupId(group), ())));
     let mut node = Node::new(Groups::<Actor>::recover(&config, Vec::new()).unwrap());
     let mut retransmits = |request| -> Vec<u8> {
-        node.retransmits_after(request, Token::NONE).into_iter().map(|it| it.message).collect()
+        let untagged = |message| match message {
+            groups::Message::Group { message, .. } => message,
+            groups::Message::Founding(message) => panic!("{message}"),
+        };
+        node.retransmits_after(request, Token::NONE).into_iter().map(untagged).collect()
     };
     let to_group =
         |group, action| groups::Request::Ask { group: GroupId(group), request: vec![action] };

@@ -12,6 +12,7 @@ use paxos_core::invariants::decided_is_durable;
 use paxos_core::{Ballot, Config, Event, Message, Paxos, Proposal, Record, Request};
 use quorum::QuorumSystem;
 use transport::cluster::{Cluster, Monitor};
+use transport::founding::{self, Membership, Stage};
 use transport::{Input, NodeId, Recover, RequestId, Stored, Token};
 
 use clients::Outcome;
@@ -47,6 +48,13 @@ pub(crate) fn proposal(round: u64, node: u32, value: u64) -> Proposal<u64> {
 
 pub(crate) fn majority(n: u32) -> QuorumSystem<NodeId> {
     QuorumSystem::majority((0..n).map(NodeId)).unwrap()
+}
+
+/// The record of a stage in the founding of three nodes.
+pub(crate) fn founding_record<V>(stage: Stage) -> Record<V> {
+    let quorums = majority(3);
+    let membership = Membership::new(quorums.members().copied(), quorums.fingerprint());
+    Record::Founding(founding::Record { stage, membership })
 }
 
 // Construction.

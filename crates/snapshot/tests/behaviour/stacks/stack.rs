@@ -272,7 +272,7 @@ impl<P: Stack> Stack for Journaled<P> {
 
 impl<P: Stack> Stack for Groups<P> {
     fn config(node: NodeId, origin: Option<&Snapshot>) -> Self::Config {
-        groups::Config::new([(GROUP, P::config(node, origin))])
+        groups::Config::new(node, [node]).groups([(GROUP, P::config(node, origin))])
     }
 
     fn request(command: Command) -> Self::Request {

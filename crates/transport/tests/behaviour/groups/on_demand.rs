@@ -8,7 +8,9 @@ use transport::environment::INPUTS_PER_WAKE;
 use transport::groups::{Config, Event, GroupId, Groups, Record, Refusal, Request};
 use transport::{Driver, Effect, NodeId, Stored, Time, Token};
 
-use super::{A, Action, B, C, NODE, TestCluster, TestNode, config, start_cluster, submit};
+use super::{
+    A, Action, B, C, NODE, TestCluster, TestNode, config, config_of, start_cluster, submit,
+};
 
 /// Opens every group except `C`.
 fn on_demand(config: Config<TestNode>) -> Config<TestNode> {
@@ -16,7 +18,7 @@ fn on_demand(config: Config<TestNode>) -> Config<TestNode> {
 }
 
 fn start_on_demand() -> TestCluster {
-    Cluster::new([NODE, NodeId(2)], |_| on_demand(config(&[]))).start().unwrap()
+    Cluster::new([NODE, NodeId(2)], |node| on_demand(config_of(node, &[]))).start().unwrap()
 }
 
 #[test]

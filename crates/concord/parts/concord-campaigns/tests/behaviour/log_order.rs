@@ -274,7 +274,7 @@ fn groups() {
     Subject::<Groups<Raft<u64>>> {
         config: |node| {
             let groups = [0, 1].map(|group| (GroupId(group), raft_config(node)));
-            groups::Config::new(groups).log_bytes(512)
+            groups::Config::new(node, NODES).groups(groups).log_bytes(512)
         },
         request: |groups, number| {
             let group = GroupId(number % 2);

@@ -32,7 +32,10 @@ impl Value for Blob {
 }
 
 fn size(tagged: &groups::Message<Message<Blob>>) -> usize {
-    match &tagged.message {
+    let groups::Message::Group { message, .. } = tagged else {
+        return HEADER_BYTES;
+    };
+    match message {
         Message::Accept(proposal)
         | Message::Promise { accepted: Some(proposal), .. }
         | Message::State { accepted: Some(proposal), .. } => HEADER_BYTES + proposal.value.bytes,
@@ -76,7 +79,12 @@ impl Case {
     fn config(self, id: NodeId, replaces_lost_disk: bool) -> groups::Config<Paxos<Blob>> {
         let config = Config::new(id, QuorumSystem::majority(self.members()).unwrap()).unwrap();
         let config = config.replaces_lost_disk(replaces_lost_disk);
-        groups::Config::new(self.groups().map(|group| (group, config.clone())))
+        let node = if replaces_lost_disk {
+            groups::Config::joining(id)
+        } else {
+            groups::Config::new(id, self.members())
+        };
+        node.groups(self.groups().map(|group| (group, config.clone())))
     }
 
     fn start(self) -> Net {

@@ -166,7 +166,7 @@ impl<P: Stack> Stack for CheckedRestore<P> {
 
 impl<P: Stack> Stack for Groups<P> {
     fn config(node: NodeId) -> Self::Config {
-        groups::Config::new([(GROUP, P::config(node))])
+        groups::Config::new(node, [node]).groups([(GROUP, P::config(node))])
     }
 
     fn request(id: RequestId) -> Self::Request {
