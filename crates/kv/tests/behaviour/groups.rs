@@ -1,9 +1,10 @@
 //! Multi-Raft: many stores on the same nodes, with one write-ahead log per node.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use kv::{Ask, Event, Kv, Reply, Request, SessionId};
-use raft_core::Role;
+use raft_core::{Members, Raft, Role};
 use transport::cluster::{Cluster, Node};
 use transport::groups::{self, Config, GroupId, Groups};
 use transport::{NodeId, RequestId};
@@ -108,4 +109,44 @@ fn shared_log_survives_crashes_and_compaction() {
         let kept = node.disk().durable().len() as u64;
         assert!(kept * 3 < written, "the log was not compacted: kept {kept} of {written} records");
     }
+}
+
+#[test]
+fn later_node_joins_a_raft_group() {
+    let nodes @ [one, two, three, later] = [1, 2, 3, 4].map(NodeId);
+    let founders = [one, two, three];
+    let config = |id| {
+        let (node, raft) = if id == later {
+            (Config::joining(id), raft_core::Config::joining(id))
+        } else {
+            (Config::new(id, founders), raft_core::Config::new(id, founders))
+        };
+        let raft = raft.unwrap().allow_membership_changes();
+        node.on_demand(move |_| Some(raft.clone()))
+    };
+
+    // The nodes start one by one, so that nothing vouches for their logs.
+    let mut cluster = Cluster::<Groups<Raft<u64>>>::new(nodes, config);
+    nodes.into_iter().for_each(|node| cluster.restart(node).unwrap());
+    let group = GroupId(7);
+    let raft = |cluster: &Cluster<Groups<Raft<u64>>>, node| {
+        cluster
+            .running(node)
+            .unwrap()
+            .get(group)
+            .map(|raft| (raft.leader(), raft.members().cloned()))
+    };
+    let submit = |cluster: &mut Cluster<_>, node, request| {
+        cluster.request(node, groups::Request::Ask { group, request }).unwrap();
+        cluster.run(Duration::from_secs(2)).unwrap();
+    };
+
+    let id = RequestId(1);
+    submit(&mut cluster, one, raft_core::Request::Read { id });
+    let leader = raft(&cluster, one).unwrap().0.unwrap();
+    let learning = Members::majority(founders).unwrap().with_learners([later]).unwrap();
+    for members in [learning, Members::majority(nodes).unwrap()] {
+        submit(&mut cluster, leader, raft_core::Request::Change { id, members: members.into() });
+    }
+    assert!(raft(&cluster, later).unwrap().1.unwrap().is_voter(later));
 }

@@ -118,7 +118,10 @@ impl Case {
     fn abandon_proposals(self, net: &mut Net) {
         self.propose(net, 0..1);
         while let Some(next) = net.wire.front() {
-            match next.message.message {
+            let groups::Message::Group { message, .. } = &next.message else {
+                panic!("the nodes have skipped the handshake");
+            };
+            match message {
                 Message::Accepted { .. } => drop(net.wire.pop_front()),
                 _ => net.deliver(0).unwrap(),
             }

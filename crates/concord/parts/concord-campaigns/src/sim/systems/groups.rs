@@ -2,7 +2,7 @@
 //!
 //! | rule | holds if |
 //! |---|---|
-//! | `group-recovery` | a group recovers every value that it has reported, in order |
+//! | `group-recovery` | a group recovers every value that it has reported, in order, so a node that has lost such a value with its disk stays out |
 //! | `group-isolation` | a group stores only its own values, and a copy only after its origin has reported the value |
 //! | `group-closed` | a closed group never runs or opens again |
 //! | `bounded-log` | the size of the shared log is proportional to that of its live and unsynced records |
@@ -15,12 +15,13 @@ use std::time::Duration;
 use concord_harness::case::Case;
 use concord_harness::clients::paced;
 use concord_harness::commands::{Commands, Drawn};
+use concord_harness::disks::{EmptyLogs, WipedDisks};
 use concord_harness::limits::pick;
 use concord_harness::situations::Situations;
-use concord_harness::system::{About, SeedRun, System};
+use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
-use simulator::{Cluster, Observer, Outcome, Violation, Workload, WorkloadContext};
+use simulator::{Cluster, FaultSet, Observer, Outcome, Violation, Workload, WorkloadContext};
 use transport::environment::Choose;
 use transport::groups::{Config, Event, GroupId, Request};
 use transport::{NodeId, Process};
@@ -32,6 +33,9 @@ use crate::error::TestbedError;
 const GROUPS: u64 = 4;
 /// The size that `Groups` assumes for a record.
 const RECORD_BYTES: usize = 32;
+
+const STAYS_OUT: &str = "node that stays out";
+const OPENS_ON_DEMAND: &str = "group opened on demand";
 
 type Cx<'a> = WorkloadContext<'a, Node>;
 
@@ -46,6 +50,9 @@ pub(crate) struct Limits {
     log_records: usize,
     /// The number of values between two checkpoints of a journal.
     checkpoint_values: usize,
+    /// The number of groups that are not listed, and open on demand.
+    #[serde(default)]
+    unlisted_groups: u64,
 }
 
 impl System for ProcessGroups {
@@ -65,11 +72,18 @@ impl System for ProcessGroups {
     };
 
     const SEEDS: u64 = 300;
+    const SITUATIONS: &[&str] = &[STAYS_OUT, OPENS_ON_DEMAND];
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOut;
+
+    fn faults() -> FaultSet {
+        faults_and_lost_disks()
+    }
 
     fn limits(choices: &mut impl Choose) -> Limits {
         Limits {
             log_records: pick(choices, [32, 8, 1]),
             checkpoint_values: pick(choices, [8, 3, 1]),
+            unlisted_groups: pick(choices, [0, GROUPS / 2, GROUPS]),
         }
     }
 
@@ -82,18 +96,26 @@ impl System for ProcessGroups {
             peer: NodeId((id.0 + 1) % nodes.len() as u32),
             checkpoint_values: limits.checkpoint_values,
         };
-        let groups = (0..GROUPS).map(|group| (GroupId(group), journal));
-        Ok(Config::new(groups).log_bytes(limits.log_records.saturating_mul(RECORD_BYTES)))
+        let listed = (limits.unlisted_groups..GROUPS).map(|group| (GroupId(group), journal));
+        Ok(Config::new(id, nodes.iter().copied())
+            .groups(listed)
+            .on_demand(move |_| Some(journal))
+            .log_bytes(limits.log_records.saturating_mul(RECORD_BYTES)))
     }
 
     fn players(case: &Case, limits: &Limits) -> (Clients, LogBound) {
         let bound = LogBound { limits: *limits, unsynced_max: vec![0; case.nodes as usize] };
         let pause_ns = Case { clients: 1, ..*case }.pause_ns(Self::CHAOS);
-        (Clients { remaining: case.operations, pause_ns, ..Clients::default() }, bound)
+        let unlisted_groups = limits.unlisted_groups;
+        (
+            Clients { remaining: case.operations, pause_ns, unlisted_groups, ..Clients::default() },
+            bound,
+        )
     }
 
     fn verdict(outcome: Outcome, clients: Clients, _: LogBound) -> SeedRun {
-        let situations = Situations::of("group closed", clients.closed.len() as u64);
+        let mut situations = clients.situations;
+        situations.add("group closed", clients.closed.len() as u64);
         SeedRun::new(outcome, clients.tally, situations)
     }
 }
@@ -115,7 +137,8 @@ impl Observer<Node> for LogBound {
         }
 
         // A journal's live records are its checkpoint, the preceding value and all later values.
-        let live = (self.limits.checkpoint_values as u128 + 2) * u128::from(GROUPS);
+        // The node adds its list of nodes.
+        let live = (self.limits.checkpoint_values as u128 + 2) * u128::from(GROUPS) + 1;
         let configured = self.limits.log_records as u128;
         let unsynced = *unsynced_max as u128;
         let threshold = configured.max(2 * (live + unsynced));
@@ -140,17 +163,23 @@ pub(crate) struct Clients {
     remaining: u64,
     /// The mean time between two operations.
     pause_ns: u64,
+    unlisted_groups: u64,
     commands: Commands,
     journals: BTreeMap<(NodeId, GroupId), Vec<u64>>,
     /// The values that their origin node has reported.
     reported: BTreeSet<u64>,
     closed: BTreeSet<(NodeId, GroupId)>,
+    wiped: WipedDisks,
+    situations: Situations,
     tally: Tally,
     is_done: bool,
 }
 
 impl Clients {
     fn check(&mut self, node: NodeId, group: GroupId, report: Report) -> Result<(), Violation> {
+        let is_first = !self.journals.contains_key(&(node, group));
+        self.situations.add(OPENS_ON_DEMAND, (is_first && group.0 < self.unlisted_groups).into());
+
         let journal = self.journals.entry((node, group)).or_default();
         match report {
             Report::Recovered(values) if values.starts_with(journal) => *journal = values,
@@ -226,8 +255,22 @@ impl Workload<Node> for Clients {
             }
             Event::Closed { group } => drop(self.closed.insert((node, group))),
             Event::Absent { .. } => self.tally.failed += 1,
+            Event::DiskLost if self.wiped.contains(node) => self.situations.add(STAYS_OUT, 1),
+            Event::DiskLost => {
+                let detail = format!("{node} stays out, although it has kept its disk");
+                cx.violate(Violation::new("group-recovery", detail));
+            }
             _ => {}
         }
+    }
+
+    /// Journals have no quorums, so one initial node suffices.
+    fn replace_disk(
+        &mut self,
+        node: NodeId,
+        cluster: &Cluster<'_, Node>,
+    ) -> Option<Config<Journal>> {
+        self.wiped.wipe(node, cluster, |has_disk| cluster.nodes().any(|node| has_disk(&node)))
     }
 
     fn is_done(&self) -> bool {

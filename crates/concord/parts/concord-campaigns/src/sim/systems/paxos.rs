@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{Clients, Expectations, LoadedClients};
+use concord_harness::disks::EmptyLogs;
 use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
@@ -72,6 +73,7 @@ impl System for Paxos {
 
     const CHAOS: Duration = Duration::from_secs(2);
     const SITUATIONS: &[&str] = step_checks::SITUATIONS;
+    const EMPTY_LOGS: EmptyLogs = EmptyLogs::StayOutOrRejoin;
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()
@@ -134,10 +136,11 @@ impl System for Paxos {
         let checker: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
         let proposals =
             Proposals::new(case, Self::CHAOS, Rc::clone(&checker), limits.proposes_late);
+        let invariants = Invariants::new(Rc::clone(&checker), Rc::clone(&proposals.wiped));
         let expectations = Expectations { has_room: true, has_purges: false };
         let clients = LoadedClients::new(Clients::new(case, Self::CHAOS, proposals), expectations);
-        let workload = PollingClients::new(clients, Rc::clone(&checker));
-        (workload, Invariants::new(checker))
+        let workload = PollingClients::new(clients, checker);
+        (workload, invariants)
     }
 
     fn rows(node: &Node<u64>) -> Vec<Row> {
@@ -149,6 +152,7 @@ impl System for Paxos {
         let (tally, proposals) = clients.finish();
         let mut situations = Situations::of("question in a loop", queries);
         situations.add("return refused", proposals.disks.returns_refused);
+        situations.add(step_checks::STAYS_OUT, proposals.stays_out);
         situations.merge(&invariants.step_checks.situations);
         SeedRun { situations, ..proposals.history.check(outcome, tally) }
     }

@@ -88,6 +88,11 @@ impl Recover for Journal {
         let values = records.into_iter().flat_map(|stored| stored.record.0).collect();
         Ok(Self { config: *config, values, uncopied: Vec::new(), copy_due: None })
     }
+
+    /// All records count equally, so that the bound on the log is a number of records.
+    fn record_weight_bytes(_: &Values) -> usize {
+        0
+    }
 }
 
 type Journals = Groups<Journal>;
@@ -126,7 +131,10 @@ impl Recover for Node {
 
 impl Describe for Node {
     fn message(message: &Self::Message) -> String {
-        format!("{}: a copy of {}", message.group, message.message)
+        match message {
+            groups::Message::Group { group, message } => format!("{group}: a copy of {message}"),
+            groups::Message::Founding(message) => message.to_string(),
+        }
     }
 
     fn request(request: &Self::Request) -> String {
@@ -153,6 +161,7 @@ impl Describe for Node {
             Event::Opened { group } => format!("opens {group}"),
             Event::Refused { group, refusal } => format!("rejects {group}: {refusal}"),
             Event::Closed { group } => format!("closes {group}"),
+            Event::DiskLost => "has an empty log in an existing cluster, and stays out".into(),
             _ => return None,
         })
     }

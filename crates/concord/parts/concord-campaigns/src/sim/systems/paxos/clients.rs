@@ -17,7 +17,7 @@ use concord_harness::case::{Case, nanos};
 use concord_harness::clients::{
     Answer, Dialogue, Kind, Load, Obstacle, Repetition, any_node, backoff,
 };
-use concord_harness::disks::LostDisks;
+use concord_harness::disks::{LostDisks, WipedDisks};
 use concord_harness::linearizable::KvHistory;
 use consistency::Value;
 use consistency::history::OperationId;
@@ -48,6 +48,12 @@ pub(crate) struct Proposals {
     learned: SortedSet<NodeId>,
     nodes: usize,
     pub(super) disks: LostDisks,
+    /// Whether a lost disk is wiped, instead of being declared.
+    runs_founding: bool,
+    /// Shared with the invariants.
+    pub(super) wiped: Rc<RefCell<WipedDisks>>,
+    /// How often a wiped node has reported its loss.
+    pub(super) stays_out: u64,
     proposes_late: bool,
     load: LoadStage,
 }
@@ -82,9 +88,19 @@ impl Proposals {
             learned: SortedSet::new(),
             nodes: case.nodes as usize,
             disks: LostDisks::default(),
+            runs_founding: case.runs_founding,
+            wiped: Rc::default(),
+            stays_out: 0,
             proposes_late,
             load: LoadStage::NotStarted,
         }
+    }
+
+    /// Whether `nodes` has every node whose disk was not wiped.
+    fn has_all_intact(&self, nodes: &SortedSet<NodeId>) -> bool {
+        (0..self.nodes as u32)
+            .map(NodeId)
+            .all(|node| nodes.contains(&node) || self.may_stay_out(node))
     }
 
     fn operation(&mut self, client: usize, kind: Kind, now: Time) -> Result<Pending, Violation> {
@@ -191,8 +207,12 @@ impl Dialogue for Proposals {
             Event::Learned { value } if !self.learned.insert(node) => {
                 format!("learned {value}, its second decision without a restart")
             }
+            Event::RecordsLost { ballot } if ballot.round == 0 && self.may_stay_out(node) => {
+                self.stays_out += 1;
+                return Ok(());
+            }
             Event::RecordsLost { ballot } => {
-                format!("has no record of its {ballot}, although every disk loss was declared")
+                format!("runs without a record of its {ballot}, or stays out with its own disk")
             }
             _ => return Ok(()),
         };
@@ -204,6 +224,13 @@ impl Dialogue for Proposals {
     }
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Paxos<u64>>) -> Option<Config> {
+        if self.runs_founding {
+            let quorums = cluster.config(node)?.quorums();
+            return self.wiped.borrow_mut().wipe(node, cluster, |has_disk| {
+                quorums.is_read_quorum(has_disk) && quorums.is_write_quorum(has_disk)
+            });
+        }
+
         let config = cluster.config(node)?.clone().replaces_lost_disk(true);
         let is_rejoining = |paxos: &Paxos<u64>| paxos.phase() == Phase::Rejoining;
         let can_lose = self.disks.can_lose(node, &config, cluster, is_rejoining);
@@ -227,7 +254,7 @@ impl Dialogue for Proposals {
     }
 
     fn is_settled(&self) -> bool {
-        self.learned.len() == self.nodes
+        self.has_all_intact(&self.learned)
     }
 }
 
@@ -237,7 +264,11 @@ impl Load for Proposals {
     fn is_ready(&self, _: usize, kind: Kind) -> bool {
         kind == Kind::Read
             || self.checker.borrow().decided().is_some()
-            || matches!(&self.load, LoadStage::Querying(served) if served.len() == self.nodes)
+            || matches!(&self.load, LoadStage::Querying(served) if self.has_all_intact(served))
+    }
+
+    fn may_stay_out(&self, node: NodeId) -> bool {
+        self.wiped.borrow().contains(node)
     }
 
     fn begin_load(

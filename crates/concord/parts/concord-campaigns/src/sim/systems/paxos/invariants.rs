@@ -5,7 +5,7 @@
 //! | agreement, validity, a decided value was chosen, monotonic promises, one value per ballot, stable decisions | after every step |
 //! | a write quorum of disks holds the decision | when the first node learns it, at every crash after that, and at the end |
 //! | recovery restores all state on disk | at every restart |
-//! | every node has learned the decision | at the end |
+//! | every node has learned the decision, unless its disk was wiped | at the end |
 //!
 //! Validity: a node accepts or decides only a value that some client has proposed. The clients
 //! record their proposals in the shared checker. `step_checks` has the rules for individual steps.
@@ -13,15 +13,15 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use concord_harness::disks::DiskChecks;
+use concord_harness::disks::{DiskChecks, WipedDisks};
 use concord_harness::violations;
 use paxos_core::invariants::{
     InvariantChecker, InvariantViolation, decided_is_durable, nothing_forgotten,
 };
 use paxos_core::{Ballot, Message, Paxos, Phase};
 use simulator::{Cluster, Observer, Violation};
-use transport::NodeId;
 use transport::internal::SortedMap;
+use transport::{NodeId, Recover};
 
 use super::step_checks::{StepChecks, describe};
 
@@ -29,6 +29,7 @@ use super::step_checks::{StepChecks, describe};
 pub(crate) struct Invariants {
     /// Shared with the clients, which record their proposals.
     checker: Rc<RefCell<InvariantChecker<u64>>>,
+    wiped: Rc<RefCell<WipedDisks>>,
     is_decided: bool,
     /// The promise of each node after its previous step.
     promises: SortedMap<NodeId, Option<Ballot>>,
@@ -37,9 +38,13 @@ pub(crate) struct Invariants {
 }
 
 impl Invariants {
-    pub(crate) fn new(checker: Rc<RefCell<InvariantChecker<u64>>>) -> Self {
+    pub(crate) fn new(
+        checker: Rc<RefCell<InvariantChecker<u64>>>,
+        wiped: Rc<RefCell<WipedDisks>>,
+    ) -> Self {
         Self {
             checker,
+            wiped,
             is_decided: false,
             promises: SortedMap::new(),
             disk_checks: DiskChecks::new(),
@@ -54,7 +59,20 @@ impl Invariants {
             return Ok(());
         };
         let recovered = self.disk_checks.recovered(cluster)?;
-        decided_is_durable(decided, recovered).map_err(|error| {
+
+        // A wiped node that stays out makes no promises, and so counts as a rejoining one does.
+        let stand_in = |disk: &Paxos<u64>| {
+            let is_out =
+                self.wiped.borrow().contains(disk.config().id()) && !disk.founding().is_founded();
+            is_out.then(|| {
+                let config = disk.config().clone().replaces_lost_disk(true);
+                Paxos::recover(&config, Vec::new()).expect("the other nodes are a read quorum")
+            })
+        };
+        let stand_ins: Vec<_> = recovered.iter().map(stand_in).collect();
+        let disks = stand_ins.iter().zip(recovered).map(|(it, disk)| it.as_ref().unwrap_or(disk));
+
+        decided_is_durable(decided, disks).map_err(|error| {
             to_violation(
                 &error,
                 &format!("the decision is {decided}; on disk, {}", list(recovered)),
@@ -127,6 +145,9 @@ impl Observer<Paxos<u64>> for Invariants {
             return Ok(());
         }
 
+        if self.wiped.borrow().contains(from) {
+            self.step_checks.replaced.insert(from);
+        }
         let disks = self.disk_checks.recovered(cluster)?;
         self.step_checks.check_response(to, message, &disks[from.0 as usize])
     }
@@ -159,7 +180,7 @@ impl Observer<Paxos<u64>> for Invariants {
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, Paxos<u64>>) -> Result<(), Violation> {
-        for node in cluster.nodes() {
+        for node in cluster.nodes().filter(|&node| !self.wiped.borrow().contains(node)) {
             let paxos = cluster.process(node);
             if paxos.and_then(Paxos::decided) != self.checker.borrow().decided() {
                 let detail = format!("{node} never learns the decision: {}", self.states(cluster));
@@ -174,7 +195,7 @@ impl Observer<Paxos<u64>> for Invariants {
 mod tests {
     use paxos_core::{Ballot, Config, Proposal, Record};
     use quorum::QuorumSystem;
-    use transport::{Recover, Stored, Token};
+    use transport::{Stored, Token};
 
     use super::*;
 
@@ -188,7 +209,7 @@ mod tests {
         let paxos = Paxos::recover(&config, vec![Stored { token, record }]).unwrap();
 
         let checker = Rc::default();
-        let invariants = Invariants::new(Rc::clone(&checker));
+        let invariants = Invariants::new(Rc::clone(&checker), Rc::default());
         let early = invariants.checker.borrow_mut().observe(&paxos);
         assert_eq!(early, Err(InvariantViolation::Validity { node }));
 

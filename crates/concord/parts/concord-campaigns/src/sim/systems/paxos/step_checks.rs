@@ -18,8 +18,9 @@ use transport::{Describe, NodeId};
 
 const REPORTS_PROPOSAL: &str = "promise with an earlier proposal";
 const ADOPTS_PROPOSAL: &str = "rejoin that adopts a proposal";
+pub(super) const STAYS_OUT: &str = "node that stays out";
 
-pub(super) const SITUATIONS: &[&str] = &[REPORTS_PROPOSAL, ADOPTS_PROPOSAL];
+pub(super) const SITUATIONS: &[&str] = &[REPORTS_PROPOSAL, ADOPTS_PROPOSAL, STAYS_OUT];
 
 type Node = Paxos<u64>;
 type Accepted = Option<Proposal<u64>>;
@@ -33,7 +34,7 @@ pub(super) struct StepChecks {
     /// For each rejoining node, its peers at the time of its restart.
     rejoins: BTreeMap<NodeId, Vec<Peer>>,
     /// The nodes that have lost a disk.
-    replaced: BTreeSet<NodeId>,
+    pub(super) replaced: BTreeSet<NodeId>,
 }
 
 struct Peer {
