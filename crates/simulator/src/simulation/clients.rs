@@ -483,11 +483,12 @@ where
 
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.healed_at = Some(cx.now());
-        self.fair_from = Some(cx.now() + FAIR_AFTER);
-        if self.description.expects_responses() {
-            self.unanswered.start(self.options.patience.limit, cx);
-        } else {
+        if self.description.assumed_output.is_some() {
             self.clients.iter_mut().for_each(|client| client.is_done = true);
+        }
+        self.fair_from = Some(cx.now() + FAIR_AFTER);
+        if self.description.requires_responses {
+            self.unanswered.start(self.options.patience.limit, cx);
         }
     }
 

@@ -11,6 +11,8 @@ pub(super) struct Description<'a, P: Process, I, O> {
     pub(super) generate: Generate<'a, I, P::Request>,
     pub(super) outcome_of: OutcomeOf<'a, P::Event, O>,
     pub(super) may_block: Box<dyn Fn(&I) -> bool + 'a>,
+    pub(super) requires_responses: bool,
+    pub(super) probes_nodes: bool,
     /// The output of every request, if the clients expect no response.
     pub(super) assumed_output: Option<O>,
 }
@@ -24,11 +26,9 @@ impl<'a, P: Process, I, O> Description<'a, P, I, O> {
             generate: Box::new(generate),
             outcome_of: Box::new(outcome_of),
             may_block: Box::new(|_| false),
+            requires_responses: true,
+            probes_nodes: true,
             assumed_output: None,
         }
-    }
-
-    pub(super) const fn expects_responses(&self) -> bool {
-        self.assumed_output.is_none()
     }
 }

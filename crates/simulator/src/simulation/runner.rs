@@ -42,7 +42,7 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) explains: bool,
     /// Whether the operations are classified, which can take as long as the run.
     pub(super) classifies: bool,
-    /// Whether the nodes are probed, if the clients expect responses.
+    /// Whether the nodes are probed, if the test requires that.
     pub(super) probes_nodes: bool,
 }
 
@@ -237,7 +237,7 @@ where
             pause_ns: settings.plan.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
             has_retries: campaign.has_retries,
             patience: self.patience,
-            probes_nodes: self.probes_nodes && self.description.expects_responses(),
+            probes_nodes: self.probes_nodes && self.description.probes_nodes,
         };
         let clients = Clients::new(*scenario, options, reopen, self.description, baseline);
         let operator = match &campaign.operator {

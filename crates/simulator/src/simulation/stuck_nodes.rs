@@ -217,7 +217,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
         let Target { node, kind } = self.targets[self.targets.len() - 1];
         let detail = format!(
             "{node} neither executes nor rejects {}, retried for minutes after the faults. If that \
-             is intended, declare it with `Test::may_block`",
+             is intended, see `Test::may_block` and `Test::may_drop_requests`",
             self.kinds[kind].input
         );
         let violation = Violation::new(STUCK_NODE, detail);

@@ -40,11 +40,33 @@ where
     S: Debug + PartialEq,
 {
     /// Declares the operations that may wait forever in a healthy cluster, such as a pop from an
-    /// empty queue, or any request to a follower that ignores clients. They need no response, are not
-    /// probed, and need never succeed. Each client must still complete some operation after the
-    /// faults.
+    /// empty queue. They need no response, are not probed, and need never succeed. Each client must
+    /// still complete some operation after the faults.
     pub fn may_block(mut self, may_block: impl Fn(&M::Input) -> bool + 'a) -> Self {
         self.description.may_block = Box::new(may_block);
+        self
+    }
+
+    /// Lets nodes ignore requests by design, as the followers of some protocols do. This turns off
+    /// the checks `unanswered` and `stuck-node`. Each kind of operation must still complete at some
+    /// node.
+    pub const fn may_drop_requests(mut self) -> Self {
+        self.description.requires_responses = false;
+        self.description.probes_nodes = false;
+        self
+    }
+
+    /// Keeps the check `unanswered` after [`may_drop_requests`](Self::may_drop_requests): each
+    /// request that a node receives after the faults needs a final event. An unknown outcome counts.
+    pub const fn require_responses(mut self) -> Self {
+        self.description.requires_responses = self.description.assumed_output.is_none();
+        self
+    }
+
+    /// Keeps the check `stuck-node` after [`may_drop_requests`](Self::may_drop_requests): a node may
+    /// drop a request, but not all its retries.
+    pub const fn probe_each_node(mut self) -> Self {
+        self.description.probes_nodes = self.description.assumed_output.is_none();
         self
     }
 

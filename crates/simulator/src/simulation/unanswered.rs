@@ -74,7 +74,7 @@ impl Unanswered {
         let Request { id, node, input } = self.requests.first().filter(|_| self.is_done())?;
         let detail = format!(
             "{node} never responds to request {}, {input}, which it received after the faults. If it \
-             may ignore requests, declare that with `Test::may_block`",
+             may ignore requests, declare that with `Test::may_drop_requests`",
             id.0
         );
         Some(Violation::new("unanswered", detail))

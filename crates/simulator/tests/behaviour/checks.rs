@@ -19,7 +19,8 @@ use crate::register::{
 #[test]
 fn stuck_writes_are_a_stall() {
     let stuck = Mode::IgnoresWritesFor(u64::MAX);
-    assert_violates(&simulate(&[stuck], "none"), "stall", "may_block");
+    let lenient = test(campaign(&[Mode::StuckAfterRestart], "crash")).may_drop_requests();
+    assert_violates(&lenient.simulate(0..20).unwrap(), "stall", "may_block");
     assert_violates(&simulate(&[stuck; 3], "none"), "stall", "unknown at n0, n1, n2.");
     assert_violates(&simulate(&[Mode::RejectsAll, stuck], "none"), "stall", "unknown at n1.");
 }
@@ -31,7 +32,7 @@ fn stall_is_found_if_ids_select_operations() {
         (write, (id, write))
     };
     let campaign = campaign(&[Mode::StuckAfterRestart], "crash");
-    let test = campaign.test(&MODEL, generate, |response| Some(response.1));
+    let test = campaign.test(&MODEL, generate, |response| Some(response.1)).may_drop_requests();
     assert_violates(&test.simulate(0..20).unwrap(), "stall", "Some(");
 }
 
@@ -44,9 +45,8 @@ fn slow_or_rejected_operations_are_no_stall() {
         &[Mode::IgnoresAll, Mode::RejectsWrites],
     ];
     for nodes in clusters {
-        let report = simulate(nodes, "none");
-        let rule = report.failure.as_ref().map(|failure| failure.violation.rule.as_str());
-        assert!(matches!(rule, None | Some("unanswered" | "stuck-node")), "{nodes:?}: {report}");
+        let report = test(campaign(nodes, "none")).may_drop_requests().simulate(0..20).unwrap();
+        assert!(report.failure.is_none(), "{nodes:?}: {report}");
     }
 }
 
@@ -56,8 +56,9 @@ fn dropped_request_is_a_violation_unless_declared() {
     assert_violates(&simulate(&drops, "none"), "unanswered", "n0 never responds");
     assert!(simulate(&[Mode::SlowWrites], "none").holds());
 
-    let declared = test(campaign(&drops, "none")).may_block(Option::is_some);
-    assert!(declared.simulate(0..20).unwrap().holds());
+    let declared = || test(campaign(&drops, "none")).may_drop_requests();
+    assert!(declared().probe_each_node().simulate(0..20).unwrap().holds());
+    assert_violates(&declared().require_responses().simulate(0..20).unwrap(), "unanswered", "");
 }
 
 #[test]
@@ -117,7 +118,7 @@ fn clients_reach_every_node() {
 #[test]
 fn silent_followers_do_not_stop_the_load() {
     let campaign = campaign(&[Mode::Correct, Mode::IgnoresAll, Mode::IgnoresAll], "none");
-    let report = test(campaign).may_block(|_| true).simulate(0..20).unwrap();
+    let report = test(campaign).may_drop_requests().simulate(0..20).unwrap();
     assert!(report.holds() && report.operations > 20 * 40, "{report}");
 }
 
@@ -199,10 +200,10 @@ fn invariant_is_checked_after_each_step() {
 #[test]
 fn minimized_failure_is_a_regression_test() {
     for (mode, rule) in
-        [(Mode::RespondsEarly, "linearizability"), (Mode::StuckAfterRestart, "stuck-node")]
+        [(Mode::RespondsEarly, "linearizability"), (Mode::StuckAfterRestart, "stall")]
     {
         let nodes = [mode];
-        let buggy = test(Campaign::new(&nodes));
+        let buggy = test(Campaign::new(&nodes)).may_drop_requests();
         let failure = buggy.simulate(0..20).unwrap().failure.unwrap();
         let replay = buggy.minimize(&failure);
         let json = serde_json::to_string(&replay).unwrap();

@@ -106,7 +106,7 @@ fn silent_nodes_may_take_longer_than_the_progress_limit() {
             .trial(Trial { faults: "-outage".parse().unwrap(), ..Trial::default() })
             .eventually("first", SECOND, Duration::ZERO, |_| Ok(()))
             .eventually("second", 100 * SECOND, 100 * SECOND, following(pattern));
-        campaign.test_nodes(|_, _| ()).simulate(0..3).unwrap()
+        campaign.test_nodes(|_, _| ()).probe_each_node().simulate(0..3).unwrap()
     };
     assert!(run(&"+".repeat(101)).holds());
     assert_eq!(run("-").failure.unwrap().violation.rule, "second");

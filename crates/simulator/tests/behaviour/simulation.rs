@@ -101,7 +101,7 @@ fn run_campaign<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Simulat
     campaign
         .trial(trial)
         .test(&model, generate, outcome_of)
-        .may_block(|()| true)
+        .may_drop_requests()
         .simulate(0..20)
         .unwrap()
 }

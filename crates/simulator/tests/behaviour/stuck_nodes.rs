@@ -86,6 +86,13 @@ fn probes_repeat_no_random_identifier() {
 }
 
 #[test]
+fn nodes_that_may_drop_requests_are_not_probed() {
+    let test = || test(campaign(&STUCK, "none")).may_drop_requests();
+    assert!(test().require_responses().simulate(0..5).unwrap().holds());
+    assert_violates(&test().probe_each_node().simulate(0..5).unwrap(), "stuck-node", "n2");
+}
+
+#[test]
 fn trace_reaches_stuck_node_behind_slow_one() {
     let nodes = [Mode::Correct, Mode::TimesOutWritesFor(10), Mode::IgnoresAll];
     let test = test(campaign(&nodes, "none"));
