@@ -13,7 +13,7 @@
 //!
 //! | part | duration | other faults | clients |
 //! |---|---|---|---|
-//! | in a campaign, until a first operation succeeds | up to 150 s, for a slow first election | as in the wait | as in the wait |
+//! | in a campaign, until a dozen operations have succeeded | up to 150 s, for a slow first election | as in the wait | as in the wait |
 //! | the *wait* | `length_ns` | no episode begins, because a crash would reset the timers | slow down: see [`WorkloadContext::pace`] |
 //! | the *tail* | a quarter of the chaos phase | as usual | as usual, while the expired timers have their effect |
 //!

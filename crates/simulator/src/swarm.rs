@@ -13,6 +13,9 @@ use crate::{Delay, Episodes, Fault, FaultPlan, FaultSet, Outage, TriggeredFaults
 /// The range from which the number of an outage is drawn.
 const OUTAGES: u64 = 1 << 20;
 
+/// The largest drift that a random plan has.
+pub(crate) const CLOCK_DRIFT_PPM_MAX: u32 = 100_000;
+
 impl FaultPlan {
     /// Draws a plan with a random subset of the `enabled` faults and of their variants, each with a
     /// random intensity.
@@ -146,7 +149,9 @@ impl FaultPlan {
             Fault::ClockOffset => {
                 self.clock_offset_ns = pick(&[1_000_000, 1_000_000_000, 3_600_000_000_000]);
             }
-            Fault::ClockDrift => self.clock_drift_ppm = pick(&[50, 500, 10_000, 100_000]) as u32,
+            Fault::ClockDrift => {
+                self.clock_drift_ppm = pick(&[50, 500, 10_000, CLOCK_DRIFT_PPM_MAX.into()]) as u32;
+            }
             // Several elections may pass before a duplicate arrives.
             Fault::LateDuplicate => self.late_duplicate_ns = share(pick(&[10, 3])),
             Fault::UnorderedResume => self.unordered_resume = true,

@@ -11,6 +11,10 @@
 //! The first of several clients moves only after a failure, so that the load continues while the
 //! others wait for unresponsive nodes. In an outage, clients slow down, but keep visiting every node.
 //!
+//! A slow success during a partition suggests that its node has waited for a timer, such as a lease on
+//! the other side. That client sends its next operations to the other side without a pause, because a
+//! node there may have a slower clock.
+//!
 //! If clients retry, an operation with an unknown outcome stays pending while its request is
 //! resent. A client stops once it has completed an operation after the chaos phase.
 //!
@@ -45,6 +49,15 @@ const FAIR_AFTER: Duration = Duration::from_secs(2);
 /// A client stops choosing random nodes after this many unknown outcomes there.
 const UNKNOWN_DETOURS_MAX: u32 = 2;
 
+/// A single success does not show that a cluster has started: it may serve reads before writes.
+const SUCCESSES_BEFORE_OUTAGE: u64 = 12;
+
+/// A success that has taken this long may have waited for a timer.
+const SLOW_SUCCESS: Duration = Duration::from_millis(50);
+
+/// The number of operations that follow such a success across a partition.
+const CROSSINGS: u32 = 3;
+
 /// The number of retries after which an operation is left indeterminate.
 const RETRIES_MAX: u32 = 8;
 
@@ -68,6 +81,8 @@ pub(super) struct Clients<'a, P: Simulated, I, O> {
     pub(super) late_successes: Vec<OperationId>,
     /// How many operations were begun or skipped.
     turns: u64,
+    /// How many operations have succeeded in the chaos phase.
+    successes: u64,
     /// How many requests were sent, including retries.
     attempts: u64,
     /// The choices of the last generated operation.
@@ -104,6 +119,8 @@ struct Client<Q> {
     detour: Option<NodeId>,
     /// How many more detours may end without a definite outcome.
     detours_left: u32,
+    /// How many more operations go to `detour` without a pause.
+    crossings_left: u32,
     /// The current operation, if it must not stall.
     watched: Option<Suspect>,
     /// The last operation whose outcome was unknown after the chaos phase.
@@ -120,6 +137,7 @@ struct Pending {
     operation: OperationId,
     node: NodeId,
     attempt: u64,
+    sent_at: Time,
 }
 
 struct Retry<Q> {
@@ -132,6 +150,16 @@ struct Retry<Q> {
 
 const fn detours_max(client: u32, clients: u32) -> u32 {
     if client == 0 && clients > 1 { 0 } else { UNKNOWN_DETOURS_MAX }
+}
+
+/// Draws a running node that cannot exchange messages with `node`.
+fn cut_off_from<P: Simulated>(node: NodeId, cx: &mut WorkloadContext<'_, P>) -> Option<NodeId> {
+    let network = &cx.sim.engine.network;
+    let is_cut =
+        |from: NodeId, to: NodeId| network.blocked_by(from.0 as usize, to.0 as usize).is_some();
+    let others = cx.nodes().filter(|&other| other != node && cx.is_up(other));
+    let others: Vec<NodeId> = others.filter(|&it| is_cut(node, it) || is_cut(it, node)).collect();
+    (!others.is_empty()).then(|| others[cx.choose(others.len() as u64) as usize])
 }
 
 impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
@@ -147,6 +175,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             home,
             detour: None,
             detours_left: detours_max(home, scenario.clients),
+            crossings_left: 0,
             watched: None,
             suspect: None,
             pending: None,
@@ -167,6 +196,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             timed_out: SortedMap::new(),
             late_successes: Vec::new(),
             turns: 0,
+            successes: 0,
             attempts: 0,
             choices: Vec::new(),
             fair_from: None,
@@ -254,7 +284,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             (request, operation, body)
         };
 
-        client.pending = Some(Pending { request, operation, node, attempt });
+        client.pending = Some(Pending { request, operation, node, attempt, sent_at: cx.now() });
         self.responses.on_request(request, node);
         cx.request(node, body);
         if let Some(output) = &self.description.assumed_output {
@@ -297,7 +327,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
     fn end(&mut self, index: usize, ended: RequestOutcome<O>, cx: &mut WorkloadContext<'_, P>) {
         let now_ns = cx.now().as_nanos();
         let client = &mut self.clients[index];
-        let Some(Pending { operation, node, .. }) = client.pending.take() else {
+        let Some(Pending { operation, node, sent_at, .. }) = client.pending.take() else {
             return;
         };
 
@@ -319,14 +349,17 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
 
         let recorded = match ended {
             RequestOutcome::Done(output) => {
-                self.on_success(index, node, cx);
+                self.on_success(index, node, sent_at, cx);
                 self.recorder.ok(operation, output, now_ns).map_err(|rejected| rejected.error)
             }
             RequestOutcome::NotExecuted => {
-                self.fail_over(index, cx);
+                if !self.cross_partition(index, cx) {
+                    self.fail_over(index, cx);
+                }
                 self.recorder.fail(operation, now_ns)
             }
             RequestOutcome::Unknown => {
+                client.crossings_left = 0;
                 client.suspect = client.watched.take().or(client.suspect.take());
                 self.on_unknown(index, cx);
                 self.recorder.info(operation, now_ns)
@@ -353,11 +386,43 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         cx.set_timer(cx.back_off(pause), index as u64);
     }
 
-    fn on_success(&mut self, index: usize, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
+    /// Schedules an immediate operation at the detour, if a slow success has left one to do.
+    fn cross_partition(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) -> bool {
+        let client = &mut self.clients[index];
+        if client.crossings_left == 0 {
+            return false;
+        }
+        client.crossings_left -= 1;
+        cx.set_timer(PAUSE_MIN, index as u64);
+        true
+    }
+
+    fn on_success(
+        &mut self,
+        index: usize,
+        node: NodeId,
+        sent_at: Time,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
         if !cx.is_healed() {
-            cx.sim.engine.phase.awaits_service = false;
+            self.successes += 1;
+            if self.successes >= SUCCESSES_BEFORE_OUTAGE {
+                cx.sim.engine.phase.awaits_service = false;
+            }
             cx.sim.engine.activity[node.0 as usize] += 1;
-            return self.move_on(index, node, cx);
+
+            let client = &mut self.clients[index];
+            if cx.now().since(sent_at) >= SLOW_SUCCESS
+                && let Some(other_side) = cut_off_from(node, cx)
+            {
+                client.home = node.0;
+                client.detour = Some(other_side);
+                client.crossings_left = CROSSINGS;
+            }
+            if !self.cross_partition(index, cx) {
+                self.move_on(index, node, cx);
+            }
+            return;
         }
 
         self.prober.servers.insert(node);

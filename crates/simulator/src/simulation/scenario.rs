@@ -1,6 +1,9 @@
 //! Scenarios: the parameters of a campaign's run, and their reductions.
 
+use transport::environment::Choose;
+
 use super::Trial;
+use crate::swarm::CLOCK_DRIFT_PPM_MAX;
 use crate::{Fault, FaultPlan, FaultSet, Minimizer, Outage, Tape};
 
 /// The random streams of a seed. Stream 0 is the run's own tape, which so holds only the run.
@@ -38,8 +41,7 @@ pub(super) struct Scenario {
 
 impl Scenario {
     pub(super) fn new(seed: u64, trial: &Trial) -> Self {
-        let choices = &mut Tape::seeded_stream(seed, FAULT_STREAM);
-        let drawn = FaultPlan::swarm(choices, trial.faults, trial.chaos_ns()).enabled();
+        let drawn = drawn_plan(seed, trial).enabled();
         Self {
             seed,
             faults: drawn.iter().filter(|fault| !fault.is_variant()).collect(),
@@ -50,8 +52,7 @@ impl Scenario {
     }
 
     pub(super) fn fault_plan(&self, trial: &Trial) -> FaultPlan {
-        let choices = &mut Tape::seeded_stream(self.seed, FAULT_STREAM);
-        let plan = FaultPlan::swarm(choices, trial.faults, trial.chaos_ns());
+        let plan = drawn_plan(self.seed, trial);
         let removed = trial.faults.iter().filter(|fault| !self.faults.contains(*fault));
         let plan = removed.fold(plan, FaultPlan::without);
 
@@ -90,6 +91,22 @@ impl Scenario {
             .reduction(edited(|it| it.clients = it.clients.div_ceil(2)))
             .reduction(edited(|it| it.turns -= it.turns.div_ceil(8)))
     }
+}
+
+/// The plan of a seed, before its variants are drawn.
+fn drawn_plan(seed: u64, trial: &Trial) -> FaultPlan {
+    let choices = &mut Tape::seeded_stream(seed, FAULT_STREAM);
+    let mut plan = FaultPlan::swarm(choices, trial.faults, trial.chaos_ns());
+
+    // Drift matters when two nodes time the same lease apart, and only an outage lets a long one expire.
+    let cuts_links = |outage: Outage| !matches!(outage.fault, Fault::Pause | Fault::Crash);
+    if Outage::of_seed(seed, trial.faults).is_some_and(cuts_links)
+        && trial.faults.contains(Fault::ClockDrift)
+        && choices.choose(4) > 0
+    {
+        plan.clock_drift_ppm = CLOCK_DRIFT_PPM_MAX;
+    }
+    plan
 }
 
 /// A reduction that applies whenever `edit` changes the scenario.

@@ -9,6 +9,7 @@ mod environment;
 mod eventually;
 mod faults;
 mod guide;
+mod leases;
 mod maintenance;
 mod minimizer;
 mod outages;
