@@ -73,6 +73,13 @@ impl Recover for Collector {
         let peers = peers.clone();
         Ok(Self { peers, numbers })
     }
+
+    fn record_weight_bytes(record: &Record) -> usize {
+        match record {
+            Record::Number(number) => size_of_val(number),
+            Record::All(numbers) => size_of_val(&numbers[..]),
+        }
+    }
 }
 
 struct Node {

@@ -584,7 +584,13 @@ fn record_and_message_encoding_is_stable() {
 
     out.clear();
     Bincode.encode(&Message::Group { group, message: 9_u8 }, &mut out, 100).unwrap();
-    assert_eq!(out, [0, 251, 44, 1, 9]);
+    assert_eq!(out, [251, 44, 1, 9]);
+    assert_eq!(Bincode.decode(&out), Ok(Message::Group { group, message: 9_u8 }));
+
+    let join = Message::<u8>::Founding(founding::Message::Join { nonce: 5 });
+    out.clear();
+    Bincode.encode(&join, &mut out, 100).unwrap();
+    assert_eq!(Bincode.decode(&out), Ok(join));
 }
 
 #[test]
