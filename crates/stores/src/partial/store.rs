@@ -88,7 +88,7 @@ impl Process for Store {
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         self.replica.start(cx);
         match input {
-            Input::Start => {}
+            Input::Start => cx.name_node(self.config.id()),
             Input::Message { from, message } => self.on_message(from, message, cx),
             Input::Request(request) => self.on_request(request, cx),
             Input::Durable(token) => self.replica.durable = self.replica.durable.max(token),

@@ -10,6 +10,7 @@ use stores::eventual::{self, EventualStore};
 use stores::{QuorumSystem, partial, registers, strong};
 use transport::cluster::{Cluster, Monitor, Nodes};
 use transport::codec::{Bincode, Codec};
+use transport::driver::{Driver, DriverError, Now};
 use transport::network::Envelope;
 use transport::{
     Context, Effects, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time, Token,
@@ -286,4 +287,18 @@ fn fit_rejects_oversized_stored_value() {
     let mut store = cluster.process(NODES[0]).unwrap().clone();
     assert_eq!(store.fit(Limits::new(4_000)).unwrap_err().limit, "a stored key");
     assert_eq!(store.fit(Limits::new(6_000)), Ok(()));
+}
+
+#[test]
+fn driver_rejects_config_of_another_node() {
+    fn check<P: Recover>(config: &P::Config) {
+        let mut driver = Driver::<P>::recover(NODES[1], config, vec![], 1).unwrap();
+        driver.wake(Now::simulated(Time::ZERO));
+        assert!(matches!(driver.next_effect(), Err(DriverError::ForeignConfig { .. })));
+    }
+
+    check::<strong::Store>(&strong_config(NODES[0]));
+    check::<partial::Store>(&partial::Config::new(NODES[0], NODES, 2, 2).unwrap());
+    check::<EventualStore>(&eventual_config(NODES[0]));
+    check::<eventual::typed::CrdtStore<stores::crdt::Counter>>(&eventual_config(NODES[0]).into());
 }

@@ -73,15 +73,17 @@ impl Case {
         (0..STATE_BYTES / self.value_bytes).map(move |key| (key.to_string().into(), value.clone()))
     }
 
-    /// Starts the slow node with an empty log and the others with `records`, and runs until it has
+    /// Starts the slow node with `own` and the others with `records`, and runs until it has
     /// caught up, or the link could have carried 100 copies.
     fn catch_up<P: Recover<Message: Serialize, Record: Clone>>(
         self,
         config: impl Fn(NodeId) -> P::Config,
+        own: Option<P::Record>,
         records: &[P::Record],
         has_caught_up: impl Fn(&P) -> bool,
     ) -> Cost {
         let mut cluster = Cluster::<P>::new(self.members(), config);
+        cluster.replace_disk(SLOW, own).unwrap();
         for peer in self.members().skip(1) {
             cluster.replace_disk(peer, records.iter().cloned()).unwrap();
         }
@@ -170,7 +172,7 @@ fn rejoin_copies_each_page_once() {
             version: Version { timestamp, value: Some(value) },
         }));
 
-        let cost = case.catch_up(config, &records, |store: &Store| {
+        let cost = case.catch_up(config, None, &records, |store: &Store| {
             store.standing() == Standing::Member && store.versions().len() == records.len() - 1
         });
         let peers = f64::from(case.nodes - 1);
@@ -192,8 +194,11 @@ fn repair_sends_one_copy() {
             eventual::Record::Changed(vec![KeyVersions { key, versions }])
         }));
 
-        let cost = case
-            .catch_up(config, &records, |store: &EventualStore| store.keys_len() == records.len());
+        // A node without any record would stay out.
+        let own = Some(eventual::Record::Changed(Vec::new()));
+        let cost = case.catch_up(config, own, &records, |store: &EventualStore| {
+            store.keys_len() == records.len()
+        });
         assert!((1.0..1.3).contains(&cost.sent), "{case:?}");
         // On a fast link, the wait for the first exchange dominates.
         assert!(cost.time < 1.5 + 0.03 * case.mbit as f64, "{case:?}");

@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 
 use stores::crdt::{Counter, MapUpdate, MvRegister, OrMap, OrSet, SetUpdate};
 use stores::eventual;
+use stores::eventual::invariants::converged;
 use stores::eventual::typed::{Event, Request};
 use transport::NodeId;
 
 use super::contexts::{Mixed, in_set, reader};
-use super::harness::{ID, Storable, TestCluster};
+use super::harness::{ID, NODES, Storable, TestCluster};
 
 /// Applies `before` everywhere. During a long partition node 0 then applies `removal` and deletes
 /// the key, while node 1 applies `concurrent`.
@@ -162,4 +163,19 @@ fn nested_map_delete_keeps_earlier_removals() {
         let expected = if is_rewritten { "{a: 3, b: 2}" } else { "{a: 3}" };
         assert_eq!(cluster.converged("x").unwrap()[&0].0[&0].to_string(), expected);
     }
+}
+
+/// A run may end in the middle of a purge, when only some replicas hold the deleted value.
+#[test]
+fn purged_reset_counts_as_converged() {
+    let mut cluster = TestCluster::<OrSet<u8>>::new();
+    cluster.update(0, "x", SetUpdate::Insert(1));
+    cluster.delete(0, "x");
+    cluster
+        .0
+        .run_until(|cluster| cluster.running(NODES[0]).unwrap().store().keys_len() == 0)
+        .unwrap();
+
+    assert_eq!(cluster.store(1).store().keys_len(), 1);
+    assert_eq!(converged([0, 1, 2].map(|node| cluster.store(node).store())), Ok(()));
 }

@@ -1,6 +1,6 @@
 //! Fuzzing of the strong store with random, possibly invalid messages.
 
-use stores::strong::{Answer, Message, Wanted};
+use stores::strong::{Answer, Message, Standing, Wanted};
 use transport::environment::Seeded;
 use transport::{Process, Time};
 
@@ -45,7 +45,12 @@ fn random_messages_lose_no_request() {
 
         cluster.advance_ms(20_000);
         assert!(cluster.monitor.open.is_empty());
-        assert_eq!(cluster.store(0).deadline(), None);
+
+        // Only the purge of tombstones still needs a timer.
+        let store = cluster.store(0);
+        let has_tombstones = store.versions().any(|(_, version)| version.value.is_none());
+        let purges = has_tombstones && store.standing() == Standing::Member;
+        assert_eq!(store.deadline().is_some(), purges);
         ignored += cluster.store(0).ignored();
     }
     assert!(ignored > 10_000, "{ignored}");
