@@ -11,7 +11,7 @@
 //!
 //! # Invariants
 //!
-//! - With fewer than twice [`POLLERS_MAX`] instances, the stretch is 1.
+//! - With at most [`POLLERS_MAX`] instances, the stretch is 1.
 //! - An accepted proposal is completed after the configured time.
 
 use transport::{Context, Time};
@@ -27,7 +27,7 @@ impl<V: Value> Paxos<V> {
     pub(super) fn become_quiet(&mut self, cx: &mut Context<'_, Self>) {
         self.failures = 0;
 
-        let stretch_max = (cx.groups_with_deadline() / POLLERS_MAX).max(1);
+        let stretch_max = cx.groups_with_deadline().div_ceil(POLLERS_MAX).max(1);
         let stretch_max = u32::try_from(stretch_max).unwrap_or(u32::MAX);
         self.poll_stretch = match self.acceptor.promised() {
             Some(_) => self.poll_stretch.min(stretch_max),
