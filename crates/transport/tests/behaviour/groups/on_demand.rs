@@ -91,7 +91,7 @@ fn each_group_starts_once_before_its_inputs() {
     let last = groups[groups.len() - 1];
     let starts = |cluster: &TestCluster| cluster.running(NODE).unwrap().get(last).unwrap().starts;
     assert_eq!(starts(&cluster), 0);
-    submit(&mut cluster, last, Action::Write(1));
+    submit(&mut cluster, last, Action::EmitLastToken);
     assert_eq!(starts(&cluster), 1);
 
     cluster.run(Duration::from_millis(10)).unwrap();
