@@ -7,12 +7,12 @@
 use std::time::Duration;
 
 use crate::common::{Net, ballot, majority};
-use paxos_core::{Config, Message};
+use paxos_core::{Config, Message, Record};
 use quorum::QuorumSystem;
 use testkit::times;
-use transport::NodeId;
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
+use transport::{NodeId, Stored};
 
 /// Sets short timeouts and low limits, so that schedules reach every limit.
 fn tight_config(config: Config, seed: u64) -> Config {
@@ -77,7 +77,7 @@ fn random_step(net: &mut Net, random: &mut Seeded, fault_rate: u64) {
     }
 }
 
-/// Erases the disk of a random node, unless another node has no records, in which case neither
+/// Erases the disk of a random node, unless another node has no state, in which case neither
 /// could rejoin. Copies the in-flight messages to `delayed`, for redelivery at a later time.
 fn lose_disk(
     net: &mut Net,
@@ -86,7 +86,9 @@ fn lose_disk(
 ) -> bool {
     let id = random.choose(u64::from(net.ids().end)) as u32;
     let mut others = net.nodes().iter().filter(|(node, _)| node.0 != id);
-    if others.any(|(_, node)| node.disk().durable().is_empty()) {
+    // A crash during a rejoin can keep the members, and lose the state behind them.
+    let is_members = |stored: &Stored<Record<u64>>| matches!(stored.record, Record::Members(_));
+    if others.any(|(_, node)| node.disk().durable().iter().all(is_members)) {
         return false;
     }
     delayed.extend(net.wire.iter().cloned());
