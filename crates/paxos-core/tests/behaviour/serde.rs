@@ -144,3 +144,14 @@ fn earlier_encodings_still_decode() {
         assert_eq!(Bincode.decode::<Message<u64>>(bytes).unwrap(), message);
     }
 }
+
+/// Global snapshots store these messages, also as JSON.
+#[test]
+fn messages_of_groups_keep_their_fields() {
+    use transport::{founding, groups};
+
+    let ask = groups::Message::Group { group: groups::GroupId(3), message: Message::<u64>::Ask };
+    assert_eq!(serde_json::to_string(&ask).unwrap(), r#"{"group":3,"message":"Ask"}"#);
+    assert!(round_trips(&ask));
+    assert!(round_trips(&groups::Message::<u64>::Founding(founding::Message::Join { nonce: 5 })));
+}
