@@ -164,8 +164,8 @@ impl Cluster for RaftCore {
 
 impl Replica {
     fn step(&mut self, now: Time, input: Input<Raft<Bytes>>) {
-        let mut context = Context::new(now, now, &mut self.timeout, &mut self.effects);
-        self.node.step(input, &mut context);
+        let context = Context::new(now, now, &mut self.timeout, &mut self.effects);
+        self.node.step(input, &mut context.with_intact_log(true));
     }
 
     /// Fires the node's timer if it is due, performs its effects, and returns whether there were

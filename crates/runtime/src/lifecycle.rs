@@ -563,17 +563,16 @@ impl Lifecycle {
         awaited
     }
 
-    /// Whether an initial member with an empty log skips the [founding handshake](transport::founding),
-    /// because the checks of this module take its place.
+    /// Whether a node with a member list and no log skips the [founding handshake](transport::founding),
+    /// because the checks of this module have taken its place.
     ///
-    /// - In a bootstrap by name, an initial ID belongs to one data directory, which has therefore
-    ///   lost nothing.
-    /// - The members of a restored cluster start from a snapshot, and run no handshake. Only the
-    ///   storage IDs tell whether one that lacks the snapshot has lost it.
+    /// The initial members store each other's storage IDs when they first meet, and reject a new one.
+    /// In a bootstrap by name, an initial ID belongs to one data directory. Unlike the handshake,
+    /// these checks also cover a cluster that was restored from a backup.
     #[must_use]
     pub fn vouches_for_log(&self) -> bool {
         let identity = self.identity.as_ref().filter(|it| it.is_empty_initial_member());
-        identity.is_some_and(|it| self.discovery.is_some() || it.has_restored_peer())
+        identity.is_some_and(|it| self.discovery.is_some() || it.is_accepted_by_listed_members())
     }
 
     /// The durable ID of the cluster.

@@ -381,9 +381,9 @@ impl<P: Process> Runtime<P> {
     /// The nodes that this one must reach before its process starts.
     ///
     /// A process that reports members ([`Management::cluster_identity`]) and has no log starts once
-    /// its node has reached every member, or one member that has reached them all. Its identity can
-    /// disable this wait. It ensures that a wrong member list never forms a second cluster beside
-    /// an existing one. After a forced recovery, a node first waits a few seconds for the excluded
+    /// its node has reached every member, or one member that has reached them all. This ensures
+    /// that a wrong member list never forms a second cluster beside an existing
+    /// one. After a forced recovery, a node first waits a few seconds for the excluded
     /// peers.
     #[must_use]
     pub fn awaited(&self) -> Vec<NodeId> {

@@ -117,7 +117,7 @@ fn later_node_joins_a_raft_group() {
     let founders = [one, two, three];
     let config = |id| {
         let (node, raft) = if id == later {
-            (Config::joining(id), raft_core::Config::joining(id))
+            (Config::joining(id, founders), raft_core::Config::joining(id))
         } else {
             (Config::new(id, founders), raft_core::Config::new(id, founders))
         };

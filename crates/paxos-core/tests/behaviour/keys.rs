@@ -89,7 +89,7 @@ fn node_with_new_disk_rejoins_each_key() {
         let mut cluster = after_loss();
         let lost = NODES[1];
         let paxos = Config::new(lost, majority(3)).unwrap().replaces_lost_disk(is_declared);
-        cluster.configure(lost, on_demand(groups::Config::joining(lost), paxos)).unwrap();
+        cluster.configure(lost, on_demand(groups::Config::joining(lost, NODES), paxos)).unwrap();
         cluster.restart(lost).unwrap();
         propose(&mut cluster, NODES[2], 0, 43);
         propose(&mut cluster, NODES[2], 1, 44);
@@ -101,6 +101,25 @@ fn node_with_new_disk_rejoins_each_key() {
         assert_eq!([0, 1].map(|key| decided(&cluster, NODES[2], key)), [Some(42), Some(44)]);
         assert_eq!(decided(&cluster, lost, 0), is_declared.then_some(42));
     }
+}
+
+#[test]
+fn later_keys_need_only_a_quorum_of_replaced_disks() {
+    let mut cluster = founded();
+    for (key, lost) in (0..).zip(NODES) {
+        propose(&mut cluster, lost, key, 42);
+        cluster.replace_disk(lost, []).unwrap();
+        let paxos = Config::new(lost, majority(3)).unwrap();
+        let configure =
+            move |group: GroupId| Some(paxos.clone().replaces_lost_disk(group.0 <= key));
+        cluster.configure(lost, groups::Config::joining(lost, NODES).on_demand(configure)).unwrap();
+        cluster.restart(lost).unwrap();
+        cluster.run(SECOND).unwrap();
+    }
+
+    cluster.crash(NODES[0], 0).unwrap();
+    propose(&mut cluster, NODES[1], 3, 43);
+    assert_eq!(decided(&cluster, NODES[2], 3), Some(43));
 }
 
 #[test]

@@ -18,7 +18,7 @@ const OLD_MS: u64 = 1_700_000_000_000;
 const OUTAGE_MS: u64 = 100_000;
 const HOUR_MS: u64 = 3_600_000;
 
-/// Starts two of three members. Each of the three has a log with these entries.
+/// Starts three members with a log of these entries, and stops one at once.
 fn majority(old_entries: &[&[&str]]) -> Cluster<Node> {
     let mut records = Vec::new();
     let commands =
@@ -33,7 +33,8 @@ fn majority(old_entries: &[&[&str]]) -> Cluster<Node> {
         cluster.set_wall(id, Time::from_millis(OLD_MS + OUTAGE_MS));
         cluster.replace_disk(id, records.clone()).unwrap();
     }
-    IDS[..2].iter().for_each(|&id| cluster.restart(id).unwrap());
+    let mut cluster = cluster.start().unwrap();
+    cluster.crash(ABSENT, 0).unwrap();
     cluster
 }
 

@@ -78,11 +78,11 @@ fn node_with_edited_members_exits_and_keeps_data() {
     let harness = Harness::new();
     bootstrap(&harness, [1]);
 
-    // Another node 1 founds a second cluster with the new nodes, and disappears.
-    let others = Harness::new();
-    let [impostor, two, three] = others.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+    // The new nodes found a cluster of their own, and add node 1 to it.
+    let [two, three] = harness.start([2, 3].map(|id| config(id, &[2, 3])), &[]);
     assert_eq!(two.done(&Op::Raise(7)), 7);
-    drop(impostor);
+    let members = Members::majority([2, 3].map(NodeId)).unwrap().with_learners([NodeId(1)]);
+    two.done(&Op::Members(members.unwrap().into()));
 
     let [one] = harness.start([config(1, &[1, 2, 3])], &[&two, &three]);
     assert!(is_other_history(&one.exit(), 1));

@@ -143,7 +143,8 @@ fn restored_database_with_empty_log_rejects_writes() {
         queue.applied = Some(Index(20));
         Config::new(raft_core::Config::new(id, IDS).unwrap(), queue)
     };
-    let mut cluster = Cluster::<replica::Routed<Queue>>::new(IDS, restored).start().unwrap();
+    let mut cluster = Cluster::<replica::Routed<Queue>>::new(IDS, restored);
+    IDS.into_iter().for_each(|id| cluster.restart(id).unwrap());
     cluster.request(IDS[0], request(1, Op::Push(7))).unwrap();
     cluster.run(Duration::from_secs(5)).unwrap();
 

@@ -116,6 +116,22 @@ fn metrics_follow_prometheus_text_format() {
 }
 
 #[test]
+fn new_node_that_lists_itself_can_be_added() {
+    let cluster = Cluster::new(2);
+    let nodes = [0, 1].map(|id| cluster.start(id));
+    nodes[0].write_blocking(Command::Increment).unwrap();
+
+    thread::scope(|threads| {
+        let added = threads.spawn(|| nodes[0].add_blocking(2, cluster.address(2)));
+        wait("the learner", || nodes.iter().all(|node| node.status().members.len() == 3));
+        let listed = (0..3).map(|id| (id, cluster.address(id)));
+        let third = Node::<Store>::start(cluster.config(2).initial_members(listed)).unwrap();
+        added.join().unwrap().unwrap();
+        assert_eq!(count(&third), 1);
+    });
+}
+
+#[test]
 fn key_deduplicates_across_nodes_and_restarts() {
     let cluster = Cluster::new(3);
     let nodes = [0, 1, 2].map(|id| cluster.start(id));

@@ -12,8 +12,8 @@
 //! others wait for unresponsive nodes. In an outage, clients slow down, but keep visiting every node.
 //!
 //! A slow success during a partition suggests that its node has waited for a timer, such as a lease on
-//! the other side. That client sends its next operations to the other side without a pause, because a
-//! node there may have a slower clock.
+//! the other side. In a seed with an outage, that client sends its next operations to the other side
+//! without a pause, because a node there may have a slower clock.
 //!
 //! If clients retry, an operation with an unknown outcome stays pending while its request is
 //! resent. A client stops once it has completed an operation after the chaos phase.
@@ -96,6 +96,8 @@ pub(super) struct ClientOptions {
     /// The longest pause between two operations.
     pub(super) pause_ns: u64,
     pub(super) has_retries: bool,
+    /// Whether a slow success is followed by operations across a partition.
+    pub(super) crosses_partitions: bool,
     pub(super) patience: Patience,
     pub(super) probes_nodes: bool,
 }
@@ -412,7 +414,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             cx.sim.engine.activity[node.0 as usize] += 1;
 
             let client = &mut self.clients[index];
-            if cx.now().since(sent_at) >= SLOW_SUCCESS
+            if self.options.crosses_partitions
+                && cx.now().since(sent_at) >= SLOW_SUCCESS
                 && let Some(other_side) = cut_off_from(node, cx)
             {
                 client.home = node.0;

@@ -130,7 +130,7 @@ where
 
     /// Runs a seed, with room for `choice_bytes` of choices.
     ///
-    /// The unknown outcomes in an outage can make a history too hard for the checker. The seed then
+    /// The unknown outcomes in an outage, or in the wait for one, can make a history too hard for the checker. The seed then
     /// runs without its outage, unless the user has named that fault.
     pub(super) fn run_seed(
         &self,
@@ -151,8 +151,8 @@ where
         let (scenario, run) = attempt(Scenario::new(seed, trial))?;
 
         let is_optional = !trial.faults.named().any(|fault| fault == Fault::Outage);
-        if run.outcome.unknown.is_some() && run.outcome.faults.get(Fault::Outage) > 0 && is_optional
-        {
+        let has_outage = || scenario.fault_plan(trial).outage.is_some();
+        if run.outcome.unknown.is_some() && is_optional && has_outage() {
             return attempt(scenario.without_outage());
         }
         Ok((scenario, run))
@@ -236,6 +236,7 @@ where
         let options = ClientOptions {
             pause_ns: settings.plan.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
             has_retries: campaign.has_retries,
+            crosses_partitions: settings.plan.outage.is_some(),
             patience: self.patience,
             probes_nodes: self.probes_nodes && self.description.probes_nodes,
         };

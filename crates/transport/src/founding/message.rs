@@ -61,6 +61,13 @@ pub enum Message {
         /// Whether the cluster relies on no earlier record of the joining node.
         is_admitted: bool,
     },
+    /// The response to `Join` of a node with [groups](crate::groups).
+    Inventory {
+        /// The nonce of the request.
+        nonce: u64,
+        /// The highest ID of a group that the sender has used.
+        group_max: Option<u64>,
+    },
 }
 
 impl fmt::Display for Message {
@@ -70,6 +77,7 @@ impl fmt::Display for Message {
             Self::Response { status, .. } => write!(f, "FoundingResponse {:?}", status.stage),
             Self::Announce(status) => write!(f, "FoundingAnnounce {:?}", status.stage),
             Self::Join { .. } => f.write_str("Join"),
+            Self::Inventory { group_max, .. } => write!(f, "Inventory {group_max:?}"),
             Self::Admission { is_admitted, .. } => write!(f, "Admission granted={is_admitted}"),
         }
     }

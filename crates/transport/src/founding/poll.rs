@@ -154,8 +154,10 @@ impl Poll {
         }
 
         self.request_due = cx.now().plus_nanos(interval_ns);
-        for to in self.awaited(status.stage) {
-            cx.send(to, wrap(request));
+        // After `Empty`, any peer may have advanced unnoticed, and so make the others unnecessary.
+        for peer in self.peers.iter().filter(|it| status.stage > Stage::Empty || !it.has_confirmed)
+        {
+            cx.send(peer.id, wrap(request));
         }
 
         if cx.now() >= self.warning_due && !self.awaited(status.stage).eq(self.reported.clone()) {

@@ -5,7 +5,7 @@
 //! | `Empty`, `Ready`, `Agreed` | do not run | wait, up to a limit and a timeout |
 //! | `Lost` | do not run | are rejected |
 //! | `Founded` | run; the node vouches for their logs, so they skip their own handshakes | are served |
-//! | joining | run; each establishes by itself that it has forgotten nothing | are served |
+//! | joining | run; the node vouches only for those that its `inventory` shows to be new | are served |
 //!
 //! # Invariants
 //!
@@ -23,7 +23,7 @@ use crate::founding::{self, Founding, Membership, Stage, Trigger};
 use crate::{Context, Input, NodeId, Recover, Time, Token, Warning};
 
 /// The time between two requests of the handshake.
-const INTERVAL_NS: u64 = 50_000_000;
+pub(super) const INTERVAL_NS: u64 = 50_000_000;
 /// The number of requests that may wait for the handshake.
 const WAITING_MAX: usize = 4_096;
 /// How long a request waits for the handshake.
@@ -62,11 +62,6 @@ impl<R> Handshake<R> {
             is_serving: false,
             waiting: VecDeque::new(),
         }
-    }
-
-    /// Whether no group on this node can have lost a record.
-    pub(super) fn vouches(&self) -> bool {
-        self.membership != Membership::JOINING
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {

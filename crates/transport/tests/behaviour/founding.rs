@@ -163,3 +163,15 @@ fn joining_node_needs_an_admission_of_this_start() {
     }
     assert_eq!(Node::listed(Stage::Empty).advance(admission(NONCE, true)), Stage::Empty);
 }
+
+#[test]
+fn agreed_node_keeps_asking_every_peer() {
+    let mut node = Node::listed(Stage::Agreed);
+    node.receive_response(2, NONCE, Stage::Agreed);
+
+    // Node 3 stays down, but node 2 has heard from it.
+    node.now = node.founding.deadline().unwrap();
+    node.advance(Trigger::Local);
+    assert_eq!(node.targets(), [2, 3]);
+    assert_eq!(node.receive_response(2, NONCE, Stage::Founded), Stage::Founded);
+}

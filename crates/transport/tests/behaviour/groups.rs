@@ -101,11 +101,9 @@ impl Process for TestNode {
                 self.deadline = self.deadline.filter(|_| self.wakes_forever);
             }
             Input::Durable(token) => self.durable = token,
-            Input::Start => {
-                self.starts += 1;
-                self.has_intact_log = cx.has_intact_log();
-            }
+            Input::Start => self.starts += 1,
         }
+        self.has_intact_log = cx.has_intact_log();
     }
 
     fn deadline(&self) -> Option<Time> {
@@ -564,14 +562,16 @@ fn record_and_message_encoding_is_stable() {
         Record::Closed { group },
         Record::Freed,
         Record::Founding(founding::Record { stage: Stage::Founded, membership }),
+        Record::Inventory { highest: Some(group) },
     ];
-    let bytes: [&[u8]; 6] = [
+    let bytes: [&[u8]; 7] = [
         &[0, 251, 44, 1, 7],
         &[1, 251, 44, 1, 1, 7],
         &[2, 251, 44, 1, 2, 1, 1, 7],
         &[3, 251, 44, 1],
         &[4],
         &[5, 3, 2, 1, 2, 0],
+        &[6, 1, 251, 44, 1],
     ];
 
     let mut out = Vec::new();

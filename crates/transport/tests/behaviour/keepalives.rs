@@ -144,7 +144,7 @@ fn retransmission_waits_for_durable_record() {
 #[test]
 fn keepalives_are_per_group_until_close() {
     let config =
-        groups::Config::joining(NodeId(1)).groups([0, 1, 2].map(|group| (GroupId(group), ())));
+        groups::Config::joining(NodeId(1), []).groups([0, 1, 2].map(|group| (GroupId(group), ())));
     let mut node = Node::new(Groups::<Actor>::recover(&config, Vec::new()).unwrap());
     let mut retransmits = |request| -> Vec<u8> {
         let untagged = |message| match message {

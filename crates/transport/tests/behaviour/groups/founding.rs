@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use transport::cluster::Cluster;
 use transport::founding::Stage;
-use transport::groups::{Config, Event, Groups, Message, Record, RecoverError, Refusal, Request};
+use transport::groups::{
+    Config, Event, GroupId, Groups, Message, Record, RecoverError, Refusal, Request,
+};
 use transport::{Driver, NodeId, Recover, Time};
 
 use super::{A, Action, B, NODE, TestCluster, TestNode, submit};
@@ -104,17 +106,33 @@ fn wiped_node_runs_no_group() {
 }
 
 #[test]
-fn joining_node_never_vouches() {
+fn joining_node_vouches_only_for_new_groups() {
+    let vouches = |cluster: &mut TestCluster, group| {
+        submit(cluster, group, Action::Write(1));
+        cluster.running(NODE).unwrap().get(group).unwrap().has_intact_log
+    };
+    let (old, new) = (GroupId(50), GroupId(51));
     let mut cluster = founded();
-    cluster.replace_disk(NODE, []).unwrap();
-    cluster.configure(NODE, Config::joining(NODE).groups([(A, ())])).unwrap();
+    cluster.request(NODES[2], Request::Ask { group: old, request: Action::Write(1) }).unwrap();
 
-    for value in 0..2 {
-        restart(&mut cluster);
-        submit(&mut cluster, A, Action::Write(value));
-        assert_eq!(cluster.take_events(NODE), [Event::Told { group: A, event: value }]);
-        assert!(!cluster.running(NODE).unwrap().get(A).unwrap().has_intact_log);
-    }
+    // The only node that knows the old group is down.
+    cluster.crash(NODES[2], 0).unwrap();
+    cluster.replace_disk(NODE, []).unwrap();
+    let joining = Config::joining(NODE, NODES).on_demand(|_| Some(())).log_bytes(1_000);
+    cluster.configure(NODE, joining).unwrap();
+    restart(&mut cluster);
+    cluster.run(SECOND).unwrap();
+    assert!(!vouches(&mut cluster, old) && !vouches(&mut cluster, new));
+
+    cluster.restart(NODES[2]).unwrap();
+    cluster.run(SECOND).unwrap();
+    assert!(!vouches(&mut cluster, old) && vouches(&mut cluster, new));
+
+    // The result survives compaction, so the node needs no peer again.
+    (0..200).for_each(|value| submit(&mut cluster, A, Action::Checkpoint(value, 0)));
+    NODES[1..].iter().for_each(|&node| cluster.crash(node, 0).unwrap());
+    restart(&mut cluster);
+    assert!(!vouches(&mut cluster, old) && vouches(&mut cluster, new));
     assert!(matches!(recover(&cluster, &config(NODE)), Err(RecoverError::OtherMembers(_))));
 }
 

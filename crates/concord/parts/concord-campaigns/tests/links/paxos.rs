@@ -80,7 +80,7 @@ impl Case {
         let config = Config::new(id, QuorumSystem::majority(self.members()).unwrap()).unwrap();
         let config = config.replaces_lost_disk(replaces_lost_disk);
         let node = if replaces_lost_disk {
-            groups::Config::joining(id)
+            groups::Config::joining(id, self.members())
         } else {
             groups::Config::new(id, self.members())
         };
