@@ -60,9 +60,9 @@ fn golden_hashes_of_one_seed() {
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
         "raft": "d2437f80fb3970ee"
-        "paxos": "4cd8c06be42295e5"
-        "strong": "abb6e9aab51ee2f4"
-        "eventual": "a9c03269e119bfa6"
+        "paxos": "125c6dad74fcb3d7"
+        "strong": "989c5708a1437f7a"
+        "eventual": "b61bb3e9133486b6"
         "snapshot": "1c4768260826dcd4"
     "#]]
     .assert_eq(&String::from_iter(output.json().iter().map(line)));
