@@ -563,16 +563,15 @@ impl Lifecycle {
         awaited
     }
 
-    /// Whether a node with a member list and no log skips the [founding handshake](transport::founding),
-    /// because the checks of this module have taken its place.
+    /// Whether the process skips the [founding handshake](transport::founding), because it has a
+    /// member list, and so starts only once [`awaited`](Self::awaited) is empty.
     ///
-    /// The initial members store each other's storage IDs when they first meet, and reject a new one.
-    /// In a bootstrap by name, an initial ID belongs to one data directory. Unlike the handshake,
-    /// these checks also cover a cluster that was restored from a backup.
+    /// The members that it has reached by then store its storage ID, and reject a new one. Unlike the
+    /// handshake, this admits an initial member that has crashed before its first record, also into
+    /// a cluster that was restored from a backup.
     #[must_use]
     pub fn vouches_for_log(&self) -> bool {
-        let identity = self.identity.as_ref().filter(|it| it.is_empty_initial_member());
-        identity.is_some_and(|it| self.discovery.is_some() || it.is_accepted_by_listed_members())
+        self.identity.as_ref().is_some_and(Identity::is_empty_initial_member)
     }
 
     /// The durable ID of the cluster.
