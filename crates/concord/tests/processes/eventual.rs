@@ -11,7 +11,7 @@ fn eventual_store_holds_under_all_faults() {
     assert_eq!(object["protocol"], "eventual");
     assert!(object["operations"]["ok"].as_u64() > Some(5_000), "{object}");
     let faults = object["faults"].as_object().expect("a map");
-    assert_eq!(faults.len(), 21, "every fault was delivered: {object}");
+    assert_eq!(faults.len(), 22, "every fault was delivered: {object}");
 
     // The campaign finds a history that is not linearizable.
     let given_up = &object["given_up"];

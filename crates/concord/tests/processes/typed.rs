@@ -18,7 +18,13 @@ fn crdt_protocols_hold_under_all_faults() {
         assert_eq!(output.code, 0, "{output:?}");
         let object = &output.json()[0];
         assert!(object["operations"]["ok"].as_u64() > Some(20_000), "{object}");
-        assert_eq!(object["faults"].as_object().map(serde_json::Map::len), Some(21), "{object}");
+        // Only the counter's campaign also wipes disks.
+        let faults = if protocol == "counter" { 22 } else { 21 };
+        assert_eq!(
+            object["faults"].as_object().map(serde_json::Map::len),
+            Some(faults),
+            "{object}"
+        );
         for situation in situations {
             assert!(object["situations"][situation].as_u64() > Some(50), "{situation}: {object}");
         }
