@@ -136,15 +136,15 @@ fn crash_and_wipe_are_safe() {
                 && intact(view).all(|stage| stage == Stage::Founded)
         },
     );
-    expect!["0"].assert_eq(&states(model));
+    expect!["466320"].assert_eq(&states(model));
 }
 
 #[test]
 fn two_wipes_are_safe() {
-    expect!["0"].assert_eq(&states(cluster(&IDS[..2]).with_fast_disks()));
+    expect!["140719"].assert_eq(&states(cluster(&IDS[..2]).with_fast_disks()));
 }
 
 #[test]
 fn crash_with_slow_disks_is_safe() {
-    expect!["0"].assert_eq(&states(cluster(&[]).with_crashes(1).with_slow_disks()));
+    expect!["89725"].assert_eq(&states(cluster(&[]).with_crashes(1).with_slow_disks()));
 }
