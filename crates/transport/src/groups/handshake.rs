@@ -39,7 +39,7 @@ pub(super) struct Handshake<R> {
     /// The latest record of the handshake, for which the messages of all groups wait.
     pub(super) token: Token,
     /// Whether the groups run.
-    is_serving: bool,
+    pub(super) is_serving: bool,
     /// Requests in order of arrival, with their deadlines.
     waiting: VecDeque<(Time, R)>,
 }
@@ -64,6 +64,14 @@ impl<R> Handshake<R> {
         }
     }
 
+    /// Whether `input` concerns only the groups.
+    pub(super) const fn ignores<P: Recover<Record: Clone>>(
+        &self,
+        input: &Input<Groups<P>>,
+    ) -> bool {
+        self.is_serving && !matches!(input, Input::Message { message: Message::Founding(_), .. })
+    }
+
     pub(super) fn deadline(&self) -> Option<Time> {
         let request_due = self.waiting.front().map(|&(due, _)| due);
         self.founding.deadline().into_iter().chain(request_due).min()
@@ -82,6 +90,7 @@ impl<R> Handshake<R> {
 
 impl<P: Recover<Record: Clone>> Groups<P> {
     /// Passes an input to the handshake, and returns it if the groups must handle it too.
+    #[cold]
     pub(super) fn admit(
         &mut self,
         input: Input<Self>,
@@ -91,7 +100,6 @@ impl<P: Recover<Record: Clone>> Groups<P> {
             Input::Message { from, message: Message::Founding(message) } => {
                 Trigger::Handshake(from, message)
             }
-            _ if self.handshake.is_serving => return Some(input),
             // The groups of a joining node send messages whether or not the cluster is founded.
             Input::Message { from, .. } if self.handshake.membership.ids().contains(&from) => {
                 Trigger::Protocol(from)

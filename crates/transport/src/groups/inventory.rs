@@ -82,6 +82,7 @@ impl<P: Recover<Record: Clone>> Groups<P> {
     }
 
     /// Sends the requests that are due.
+    #[cold]
     pub(super) fn poll_inventory(&mut self, cx: &mut Context<'_, Self>) {
         if let Some(Inventory::Polling(poll)) = &mut self.inventory
             && cx.now() >= poll.request_due
