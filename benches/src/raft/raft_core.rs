@@ -164,8 +164,9 @@ impl Cluster for RaftCore {
 
 impl Replica {
     fn step(&mut self, now: Time, input: Input<Raft<Bytes>>) {
-        let context = Context::new(now, now, &mut self.timeout, &mut self.effects);
-        self.node.step(input, &mut context.with_intact_log(true));
+        let mut context = Context::new(now, now, &mut self.timeout, &mut self.effects);
+        context.set_intact_log(true);
+        self.node.step(input, &mut context);
     }
 
     /// Fires the node's timer if it is due, performs its effects, and returns whether there were
