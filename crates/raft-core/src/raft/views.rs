@@ -522,7 +522,7 @@ impl<T: Command> Raft<T> {
         self.config.transfer_log_limit(delivered_bytes).max(self.config.kept_bytes_max)
     }
 
-    /// What a transfer has delivered, or 0 if it has stalled. An installation can take long, so a
+    /// The bytes delivered by a transfer, or 0 if it has stalled. An installation can take long, so a
     /// transfer that has read its last part counts as advancing.
     fn advancing_bytes(&self, view: &View<T>, now: Time) -> u64 {
         let is_advancing = view.reading == ReadState::Complete

@@ -37,7 +37,7 @@ pub(super) enum Baseline<'a> {
     Known(&'a [String]),
 }
 
-/// What a run contributes to the baseline.
+/// The contribution of a run to the baseline.
 #[derive(Default)]
 pub(super) enum Finding {
     #[default]

@@ -22,7 +22,7 @@ impl Config {
 }
 
 impl Message {
-    /// What this message from `from` means for the handshake.
+    /// The meaning of this message from `from` for the handshake.
     pub(super) const fn trigger(&self, from: NodeId) -> Trigger {
         match self {
             Self::Founding(message) => Trigger::Handshake(from, *message),
