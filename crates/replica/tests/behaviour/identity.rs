@@ -113,11 +113,11 @@ fn old_member_does_not_follow_new_cluster() {
     let harness = Harness::new();
     bootstrap(&harness, [1, 2, 3]);
 
-    // Another node 3 founds a second cluster with the new nodes, and disappears.
-    let others = Harness::new();
-    let [impostor, four, five] = others.start([3, 4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
+    // The new nodes found a cluster of their own, and add node 3 to it.
+    let [four, five] = harness.start([4, 5].map(|id| config(id, &[4, 5])), &[]);
     four.done(&Op::Raise(7));
-    drop(impostor);
+    let members = Members::majority([4, 5].map(NodeId)).unwrap().with_learners([NodeId(3)]);
+    four.done(&Op::Members(members.unwrap().into()));
 
     let [three] = harness.start([config(3, &[3, 4, 5])], &[&four, &five]);
     wait(|| is_foreign(&three, 4) && is_foreign(&three, 5));
