@@ -12,6 +12,7 @@
 //! 5. Both ends of every channel must agree on its messages: see `counts.rs`.
 
 use alloc::collections::BTreeMap;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use transport::internal::SortedMap;
@@ -19,7 +20,7 @@ use transport::{NodeId, RequestId, Time, weakness};
 
 use crate::counts::{End, check_channel};
 use crate::waiting::Pending;
-use crate::{AbortReason, GlobalSnapshot, LocalState, Report, SnapshotId};
+use crate::{AbortReason, Announcement, GlobalSnapshot, LocalState, Report, SnapshotId};
 
 /// The snapshots that this node has started, in order.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -36,6 +37,15 @@ struct Collection<S, M> {
     id: SnapshotId,
     deadline: Time,
     reports: SortedMap<NodeId, MemberReport<S, M>>,
+    missed: Vec<Missed>,
+}
+
+/// An announcement of the receiver `to` that the sender `from` lacked at its cut.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Missed {
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) announcement: Announcement,
 }
 
 /// The local snapshot of one member.
@@ -53,6 +63,7 @@ pub(crate) struct UnexpectedReport;
 pub(crate) struct Completion<S, M> {
     pub(crate) requests: Vec<Pending>,
     pub(crate) joined: Vec<NodeId>,
+    pub(crate) missed: Vec<Missed>,
     pub(crate) id: SnapshotId,
     pub(crate) outcome: Result<GlobalSnapshot<S, M>, AbortReason>,
 }
@@ -78,6 +89,7 @@ impl<S, M> Collections<S, M> {
             id,
             deadline,
             reports: SortedMap::new(),
+            missed: Vec::new(),
         });
     }
 
@@ -134,6 +146,18 @@ impl<S, M> Collections<S, M> {
         Ok(self.end(index, result))
     }
 
+    /// Aborts a snapshot that the member `node` does not record, unless that node has reported.
+    pub(crate) fn abort_without_report(
+        &mut self,
+        node: NodeId,
+        id: SnapshotId,
+    ) -> Option<Completion<S, M>> {
+        self.members.binary_search(&node).ok()?;
+        let is_waiting = |it: &Collection<S, M>| it.id == id && !it.reports.contains_key(&node);
+        let index = self.active.iter().position(is_waiting)?;
+        self.end(index, Err(AbortReason::Timeout { missing: vec![node] }))
+    }
+
     /// Aborts all snapshots, and returns the requests that they served.
     pub(crate) fn abort_all(&mut self) -> Vec<Pending> {
         let collections = self.active.drain(..);
@@ -162,8 +186,8 @@ impl<S, M> Collections<S, M> {
         if index >= self.active.len() {
             return None;
         }
-        let Collection { requests, joined, id, .. } = self.active.remove(index);
-        Some(Completion { requests, joined, id, outcome })
+        let Collection { requests, joined, missed, id, .. } = self.active.remove(index);
+        Some(Completion { requests, joined, missed, id, outcome })
     }
 }
 
@@ -183,7 +207,8 @@ impl<S, M> Collection<S, M> {
     }
 
     /// Rule 5: checks that each used channel was recorded, and delivered what was sent.
-    fn check_counts(&self) -> Result<(), AbortReason> {
+    /// Notes all announcements that the senders lack, so that one retry suffices.
+    fn check_counts(&mut self) -> Result<(), AbortReason> {
         // The counts would catch this injected bug too, and hide the wrong snapshot that it causes.
         if weakness("snapshot-ids-mixed") {
             return Ok(());
@@ -193,14 +218,24 @@ impl<S, M> Collection<S, M> {
             for (&to, receiver) in self.reports.iter() {
                 let [sender, receiver] = [&sender.local, &receiver.local];
                 if receiver.channels.iter().any(|channel| channel.from == from) {
-                    let sender = End { node: from, counts: &sender.counts };
-                    check_channel(sender, End { node: to, counts: &receiver.counts })?;
+                    let ends = [(from, sender), (to, receiver)];
+                    match check_channel(ends.map(|(node, it)| End { node, counts: &it.counts })) {
+                        Err(AbortReason::RestartUnannounced { .. }) => {
+                            let announcement = receiver.counts.announcement(from);
+                            self.missed.push(Missed { from, to, announcement });
+                        }
+                        checked => checked?,
+                    }
                 } else if sender.counts.has_sent_to(to) {
                     return Err(AbortReason::ChannelOmitted { from, to });
                 }
             }
         }
-        Ok(())
+
+        match self.missed.first() {
+            Some(&Missed { from, to, .. }) => Err(AbortReason::RestartUnannounced { from, to }),
+            None => Ok(()),
+        }
     }
 
     fn take(&mut self) -> GlobalSnapshot<S, M> {

@@ -7,61 +7,86 @@
 //! | finding | reason | excused by `tolerates_loss` |
 //! |---|---|---|
 //! | the receiver does not record the channel | `ChannelOmitted` | no |
-//! | the receiver has restarted, and may have forgotten a message that was sent after the marker | `RestartUnannounced` | no; the initiator retries |
-//! | a message of a later run of the sender, or the announcement of its lost disk, preceded the marker | `Restarted` | no |
+//! | a restart of either end may hide a message that was sent after the marker and preceded it | `RestartUnannounced` | no; the initiator informs the sender, and retries |
 //! | a message that was sent after the marker preceded it | `ChannelNotFifo` | no |
 //! | a message that was sent before the marker is missing | `MessagesLost` | yes |
 //! | a message arrived twice | `MessagesRepeated` | yes |
 //! | a recorded message arrived after a later one | `ChannelNotFifo` | yes |
 //!
-//! `ledger.rs` keeps the counts, and says which messages a restart excuses.
+//! # Runs
+//!
+//! A *run* lasts from one start of a node to its crash. Runs have no order, because a lost disk
+//! resets every counter. The check relies on causality instead. An [`Announcement`] names the
+//! receiver's run, and says how many runs of the sender it has seen. If the sender had it at its cut:
+//!
+//! - The receiver's earlier runs ended before that cut, so they received nothing that followed it.
+//! - The runs that it counts began before that cut, so none of them follows the sender's.
+//!
+//! An announcement stays true, so it may be late, repeated, or relayed by any node. Without a
+//! restart, the check needs none.
 
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 
 use transport::NodeId;
 
-use crate::{AbortReason, Announcement};
+use crate::AbortReason;
 
-/// The position of a message on its channel. It takes at most eight bytes.
+/// The most runs of a peer that one end of a channel remembers. It forgets the one that it saw first.
+pub(crate) const RUNS_MAX: usize = 8;
+
+/// The position of a message on its channel. It takes eight bytes.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct MessageNumber {
     pub(crate) run: Run,
-    /// The number within the run, counted from 1, modulo 2³².
-    pub(crate) sequence: u32,
+    /// The number within the run, counted from 1, modulo 2³². An integer could take five bytes.
+    sequence: [u8; 4],
 }
 
-/// One start of a sender: its incarnation modulo 2¹⁵, or the top bit and part of its nonce if it has
-/// announced an empty log.
+impl MessageNumber {
+    pub(crate) const fn new(run: Run, number: u64) -> Self {
+        Self { run, sequence: (number as u32).to_be_bytes() }
+    }
+
+    pub(crate) const fn sequence(self) -> u32 {
+        u32::from_be_bytes(self.sequence)
+    }
+}
+
+/// The ID of a run: the lowest byte of its incarnation, and three random bytes for the case that a
+/// lost disk repeats the incarnation.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-pub(crate) struct Run(u16);
+pub(crate) struct Run([u8; 4]);
 
 impl Run {
-    const NONCE_BIT: u16 = 1 << 15;
-
-    pub(crate) const fn of(start: Announcement) -> Self {
-        match start.nonce {
-            0 => Self(start.incarnation as u16 & !Self::NONCE_BIT),
-            nonce => Self(nonce as u16 | Self::NONCE_BIT),
-        }
+    pub(crate) const fn new(incarnation: u64, random: u64) -> Self {
+        let [.., high, middle, low] = random.to_be_bytes();
+        Self([incarnation as u8, high, middle, low])
     }
+}
 
-    const fn has_nonce(self) -> bool {
-        self.0 & Self::NONCE_BIT != 0
-    }
+/// The kind of start with which a run began.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+pub(crate) enum Start {
+    /// Certainly the first, or one that reliable links report.
+    #[default]
+    First,
+    /// Either the first, or one after a lost disk.
+    EmptyLog,
+    /// A restart from a log.
+    Restart,
+}
 
-    /// `Greater` if this run counts as the later one. Two nonces have no order, so each does.
-    pub(crate) fn compare(self, other: Self) -> Ordering {
-        match (self.has_nonce(), other.has_nonce()) {
-            _ if self == other => Ordering::Equal,
-            // Serial number arithmetic (RFC 1982).
-            (false, false) => (self.0.wrapping_sub(other.0) << 1).cast_signed().cmp(&0),
-            (true, false) => Ordering::Less,
-            (_, true) => Ordering::Greater,
-        }
-    }
+/// A receiver's account of the restarts of both ends of a channel, for the sender.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+pub struct Announcement {
+    /// The run of the receiver.
+    pub(crate) run: Run,
+    /// The number of runs of the sender from which it has received a message.
+    pub(crate) runs_seen: u64,
 }
 
 /// How many messages a node had sent and received at its cut. The default is none.
@@ -69,53 +94,75 @@ impl Run {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct MessageCounts {
     pub(crate) run: Run,
-    /// The incarnation that the node has announced after a restart, or 0.
-    pub(crate) announced: u64,
+    pub(crate) start: Start,
+    /// Whether the environment vouches for intact logs, so that no first start is announced.
+    pub(crate) is_vouched: bool,
     pub(crate) tolerates_loss: bool,
-    /// The outgoing channels that have been used.
+    /// The outgoing channels that have been used, or have had an announcement.
     pub(crate) sent: Vec<(NodeId, Sent)>,
-    /// The incoming channels that have been used.
+    /// The incoming channels that have been used, with an element for each run of the sender.
     pub(crate) received: Vec<(NodeId, Received)>,
 }
 
 impl MessageCounts {
     pub(crate) fn has_sent_to(&self, node: NodeId) -> bool {
-        find(&self.sent, node).is_some_and(|sent| sent.due > 0)
+        self.sent_to(node).is_some_and(|sent| sent.total > 0)
+    }
+
+    /// The announcement for the channel from `sender`.
+    pub(crate) fn announcement(&self, sender: NodeId) -> Announcement {
+        let runs_seen = self.received_from(sender).map(|it| it.ordinal).max().unwrap_or(0);
+        Announcement { run: self.run, runs_seen }
+    }
+
+    fn sent_to(&self, node: NodeId) -> Option<&Sent> {
+        self.sent.iter().find(|(to, _)| *to == node).map(|(_, sent)| sent)
+    }
+
+    fn received_from(&self, node: NodeId) -> impl Iterator<Item = &Received> {
+        self.received.iter().filter(move |(from, _)| *from == node).map(|(_, received)| received)
     }
 }
 
 /// The sender's end of a channel.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) struct Sent {
-    /// The sequence number of the latest message.
-    pub(crate) last: u32,
-    /// The number of messages since the receiver last announced its start. They must arrive.
-    pub(crate) due: u64,
-    /// The latest restart of the receiver that the sender knows of, or 0.
-    pub(crate) announced: u64,
-    /// Whether the sender knows of that restart only from a repeated announcement, so that `due`
-    /// includes messages to the earlier incarnation.
-    pub(crate) has_missed_start: bool,
+    /// The number of messages.
+    pub(crate) total: u64,
+    /// The runs of the receiver that have been announced.
+    pub(crate) heard: Vec<Heard>,
 }
 
-/// The receiver's end of a channel. Its numbers do not wrap, and 0 stands for none.
+/// The sender's knowledge of one run of the receiver.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+pub(crate) struct Heard {
+    pub(crate) announcement: Announcement,
+    /// The number of messages before the first announcement. They may have gone to an earlier run.
+    pub(crate) sent_before: u64,
+    /// Whether the receiver sent that announcement at its start, and not at some later time.
+    pub(crate) is_timely: bool,
+}
+
+/// The receiver's end of a channel, for one run of the sender. Its numbers do not wrap, and 0 stands
+/// for none.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) struct Received {
     pub(crate) run: Run,
+    /// The position of the run among those that the receiver has seen, counted from 1.
+    pub(crate) ordinal: u64,
     pub(crate) highest: u64,
     /// The highest number below `highest` that has not arrived.
     pub(crate) missing: u64,
     /// The highest number that has arrived twice.
     pub(crate) repeated: u64,
-    /// The highest number that the receiver's previous incarnation may have taken, judging by the
-    /// first message that this one saw.
+    /// The highest number that the receiver's previous run may have taken, judging by the first
+    /// message that this one saw.
     pub(crate) baseline: u64,
     /// Whether a message in the channel state arrived after a later one.
     pub(crate) is_reordered: bool,
-    /// Whether the sender's latest announcement was that of a lost disk.
-    pub(crate) has_lost_disk: bool,
 }
 
 impl Received {
@@ -137,56 +184,62 @@ pub(crate) struct End<'a> {
 }
 
 /// Checks a channel that the receiver has recorded.
-pub(crate) fn check_channel(sender: End<'_>, receiver: End<'_>) -> Result<(), AbortReason> {
+pub(crate) fn check_channel([sender, receiver]: [End<'_>; 2]) -> Result<(), AbortReason> {
     let (from, to) = (sender.node, receiver.node);
-    let sent = find(&sender.counts.sent, to).unwrap_or_default();
-    let known = find(&receiver.counts.received, from);
+    let unannounced = AbortReason::RestartUnannounced { from, to };
+    let (sender, receiver) = (sender.counts, receiver.counts);
 
-    // A sender that knew of the restart at its cut has sent nothing later to the earlier incarnation.
-    let has_restarted = receiver.counts.announced > 0;
-    if has_restarted && sent.announced != receiver.counts.announced {
-        return Err(AbortReason::RestartUnannounced { from, to });
+    let unused = Sent::default();
+    let sent = sender.sent_to(to).unwrap_or(&unused);
+    let heard = sent.heard.iter().find(|heard| heard.announcement.run == receiver.run);
+
+    // The receiver's state may hold a message that only its earlier run has counted.
+    if receiver.start == Start::Restart && heard.is_none() {
+        return Err(unannounced);
     }
 
-    // A run without a nonce then belongs to the lost disk, and its counts are gone.
-    if known.is_some_and(|it| it.has_lost_disk) && !sender.counts.run.has_nonce() {
-        return Err(AbortReason::Restarted { node: from });
+    // A run that the announcement does not count may be later than the sender's. A node's own
+    // runs are all earlier.
+    let runs_seen = heard.map_or(0, |heard| heard.announcement.runs_seen);
+    let may_be_later = |it: &Received| it.run != sender.run && it.ordinal > runs_seen;
+    if from != to && receiver.received_from(from).any(may_be_later) {
+        return Err(unannounced);
     }
 
-    let received = match known.map(|it| (it, it.run.compare(sender.counts.run))) {
-        Some((_, Ordering::Greater)) => return Err(AbortReason::Restarted { node: from }),
-        Some((received, Ordering::Equal)) => received,
-        Some((_, Ordering::Less)) | None => Received::default(),
-    };
-    let last = received.locate(sent.last);
+    let known = receiver.received_from(from).find(|it| it.run == sender.run);
+    let received = known.copied().unwrap_or_default();
+    let last = received.locate(sent.total as u32);
     if received.highest > last {
         return Err(AbortReason::ChannelNotFifo { from, to });
     }
-    if receiver.counts.tolerates_loss {
+    if receiver.tolerates_loss {
         return Ok(());
     }
 
-    // The messages up to `excused` were sent to an earlier incarnation of the receiver. If the
-    // sender has missed its start, only the receiver can estimate their number.
-    let Some(mut excused) = last.checked_sub(sent.due) else {
-        return Err(AbortReason::MessagesLost { from, to });
+    let has_earlier_run = match receiver.start {
+        Start::First => false,
+        Start::EmptyLog => sender.is_vouched || sent.heard.len() > 1,
+        Start::Restart => true,
     };
-    if has_restarted && sent.has_missed_start {
-        excused = excused.max(known.map_or(last, |_| received.baseline));
+    let restart = heard.filter(|_| has_earlier_run);
+
+    // The messages up to `excused` may have gone to an earlier run of the receiver. If the sender
+    // has missed the start, the receiver's estimate of their number may be lower.
+    let due = sent.total.saturating_sub(restart.map_or(0, |heard| heard.sent_before));
+    let mut excused = last.checked_sub(due);
+    if known.is_some() && restart.is_some_and(|heard| !heard.is_timely) {
+        excused = excused.min(Some(received.baseline));
     }
 
     let missing = if received.highest < last { last } else { received.missing };
-    if missing > excused {
-        Err(AbortReason::MessagesLost { from, to })
-    } else if received.repeated > excused {
+    if Some(missing) > excused {
+        let may_be_excused = receiver.start == Start::EmptyLog && heard.is_none();
+        Err(if may_be_excused { unannounced } else { AbortReason::MessagesLost { from, to } })
+    } else if Some(received.repeated) > excused {
         Err(AbortReason::MessagesRepeated { from, to })
     } else if received.is_reordered {
         Err(AbortReason::ChannelNotFifo { from, to })
     } else {
         Ok(())
     }
-}
-
-fn find<T: Copy>(ends: &[(NodeId, T)], peer: NodeId) -> Option<T> {
-    ends.iter().find(|(node, _)| *node == peer).map(|&(_, end)| end)
 }

@@ -133,12 +133,9 @@ where
             },
             SnapshotMessage::Outdated { newest } => format!("outdated  the newest is {newest}"),
             SnapshotMessage::Begin { id } => format!("begin     {}", name(*id)),
-            SnapshotMessage::Started(start) => {
-                format!("started   incarnation {}", start.incarnation)
-            }
-            SnapshotMessage::Running(start) => {
-                format!("running   incarnation {}", start.incarnation)
-            }
+            SnapshotMessage::Started(_) => "started".into(),
+            SnapshotMessage::Running { node, .. } => format!("running   {node}"),
+            SnapshotMessage::Ignored { id } => format!("ignored   {}", name(*id)),
         }
     }
 

@@ -6,15 +6,13 @@
 //! | links | how the peers learn of it | what a peer does |
 //! |---|---|---|
 //! | reliable | `Fifo` resets the link, and delivers no earlier message | it counts both directions from zero |
-//! | other | the node announces its start. Its messages also name its run | it counts the node's messages from zero, and excuses those that it has sent so far |
+//! | other | its messages name its run, and it announces its start | it counts the messages of each run from zero, and excuses those that it has sent so far |
 //!
-//! A node with an empty log cannot tell a first start from a lost disk. It announces a random
-//! nonce, unless the environment vouches for its log. A peer that knows of an earlier start takes a
-//! new nonce for a restart. If it misses such an announcement, it sees a loss.
+//! A peer replies to an announcement with its own. If either is lost, the initiator of the next
+//! snapshot takes it from a report, and relays it.
 //!
-//! A node repeats its announcement to a peer that has restarted, and so has forgotten it. After its
-//! own restart, it also repeats it with each snapshot, in case it was lost. A repetition excuses
-//! no message.
+//! A node with an empty log cannot tell a first start from a lost disk, unless the environment
+//! vouches for intact logs. Its peer then excuses messages only if it knows of another run.
 //!
 //! # Damage
 //!
@@ -33,20 +31,21 @@ use transport::internal::SortedMap;
 use transport::wrapper::Links;
 
 use self::inbound::Inbound;
-use crate::counts::{MessageCounts, MessageNumber, Received, Run, Sent};
-use crate::{AbortReason, Announcement};
+use crate::AbortReason;
+use crate::counts::{
+    Announcement, Heard, MessageCounts, MessageNumber, RUNS_MAX, Received, Run, Sent, Start,
+};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Ledger {
     run: Run,
-    /// The start of a node without reliable links.
-    pub(crate) start: Option<Announcement>,
+    start: Start,
+    is_vouched: bool,
     pub(crate) tolerates_loss: bool,
     pub(crate) restarts: Restarts,
     outbound: SortedMap<NodeId, Sent>,
-    inbound: SortedMap<NodeId, Inbound>,
-    /// The latest nonce of each peer that has announced anything, or 0 if it has had none.
-    nonces: SortedMap<NodeId, u64>,
+    /// The runs of each sender, in the order of their first messages.
+    inbound: SortedMap<NodeId, Vec<Inbound>>,
     /// The number of link resets that have been applied.
     resets: u64,
     damage: Option<AbortReason>,
@@ -63,80 +62,57 @@ impl Ledger {
     pub(crate) fn new(tolerates_loss: bool) -> Self {
         Self {
             run: Run::default(),
-            start: None,
+            start: Start::First,
+            is_vouched: false,
             tolerates_loss,
             restarts: Restarts::AreExcused,
             outbound: SortedMap::new(),
             inbound: SortedMap::new(),
-            nonces: SortedMap::new(),
             resets: 0,
             damage: None,
         }
     }
 
     /// Names the run of a node that has no reliable links.
-    pub(crate) const fn begin_run(&mut self, start: Announcement) {
-        self.run = Run::of(start);
-        self.start = Some(start);
-    }
-
-    /// The start of a node without reliable links, if it was a restart from a log.
-    pub(crate) fn restart(&self) -> Option<Announcement> {
-        self.start.filter(|start| start.incarnation > 1)
+    pub(crate) const fn begin_run(&mut self, run: Run, start: Start, is_vouched: bool) {
+        self.run = run;
+        self.start = start;
+        self.is_vouched = is_vouched;
     }
 
     /// Counts a message to a member, and returns its number.
     pub(crate) fn on_send(&mut self, to: NodeId) -> MessageNumber {
         let sent = self.outbound.entry(to).or_default();
-        sent.last = sent.last.wrapping_add(1);
-        sent.due = sent.due.saturating_add(1);
-        MessageNumber { run: self.run, sequence: sent.last }
+        sent.total = sent.total.saturating_add(1);
+        MessageNumber::new(self.run, sent.total)
     }
 
     /// Counts a message from a member.
     pub(crate) fn on_receive(&mut self, from: NodeId, number: MessageNumber) -> Arrival {
-        let inbound = self.inbound.entry(from).or_insert_with(|| Inbound::starting_at(number));
-        inbound.insert(number, !self.tolerates_loss)
-    }
-
-    /// Handles the announcement of a start, and returns whether it is a new restart. If the
-    /// environment vouches for intact logs, a first start is never announced.
-    pub(crate) fn on_started(
-        &mut self,
-        peer: NodeId,
-        start: Announcement,
-        is_vouched: bool,
-    ) -> bool {
-        let run = Run::of(start);
-        let sent = self.outbound.entry(peer).or_default();
-
-        if start.incarnation == 1 {
-            let known = self.nonces.insert(peer, start.nonce);
-            let has_lost_disk = known.map_or(is_vouched, |known| known != start.nonce);
-            if has_lost_disk {
-                self.inbound.entry(peer).or_insert_with(|| Inbound::new(run)).on_lost_disk(run);
-                *sent = Sent { last: sent.last, ..Sent::default() };
-            }
-            return has_lost_disk;
+        let keeps_gaps = !self.tolerates_loss;
+        let runs = self.inbound.entry(from).or_default();
+        if let Some(inbound) = runs.iter_mut().rfind(|inbound| inbound.run() == number.run) {
+            return inbound.insert(number.sequence(), keeps_gaps);
         }
 
-        self.nonces.entry(peer).or_default();
-        self.inbound.entry(peer).or_insert_with(|| Inbound::new(run)).on_restart(run);
-        let is_new = start.incarnation > sent.announced;
-        if is_new {
-            *sent = Sent { last: sent.last, announced: start.incarnation, ..Sent::default() };
-        }
-        is_new
+        let mut inbound = Inbound::starting_at(number, runs_seen(runs).saturating_add(1));
+        let arrival = inbound.insert(number.sequence(), keeps_gaps);
+        remember(runs, inbound);
+        arrival
     }
 
-    /// Handles a repeated announcement.
-    pub(crate) fn on_running(&mut self, peer: NodeId, start: Announcement) {
-        self.nonces.entry(peer).or_insert(start.nonce);
+    /// The announcement for the channel from `sender`.
+    pub(crate) fn announcement(&self, sender: NodeId) -> Announcement {
+        let runs_seen = self.inbound.get(&sender).map_or(0, |runs| runs_seen(runs));
+        Announcement { run: self.run, runs_seen }
+    }
 
-        let sent = self.outbound.entry(peer).or_default();
-        if start.incarnation > 1 && start.incarnation != sent.announced {
-            sent.announced = start.incarnation;
-            sent.has_missed_start = true;
+    /// Handles an announcement of `receiver`. `is_timely` is whether it was sent at the start.
+    pub(crate) fn hear(&mut self, receiver: NodeId, announcement: Announcement, is_timely: bool) {
+        let Sent { total, heard } = self.outbound.entry(receiver).or_default();
+        match heard.iter_mut().find(|known| known.announcement.run == announcement.run) {
+            Some(known) => known.announcement = announcement,
+            None => remember(heard, Heard { announcement, sent_before: *total, is_timely }),
         }
     }
 
@@ -181,15 +157,28 @@ impl Ledger {
 
         Ok(MessageCounts {
             run: self.run,
-            announced: self.restart().map_or(0, |start| start.incarnation),
+            start: self.start,
+            is_vouched: self.is_vouched,
             tolerates_loss: self.tolerates_loss,
-            sent: self.outbound.iter().map(|(&to, &sent)| (to, sent)).collect(),
+            sent: self.outbound.iter().map(|(&to, sent)| (to, sent.clone())).collect(),
             received: Vec::new(),
         })
     }
 
-    /// The counts of the channel from `from`, if it has been used.
-    pub(crate) fn received(&self, from: NodeId) -> Option<Received> {
-        self.inbound.get(&from).map(Inbound::received)
+    /// The counts of the channel from `from`, for each run of that node.
+    pub(crate) fn received(&self, from: NodeId) -> impl Iterator<Item = Received> {
+        self.inbound.get(&from).into_iter().flatten().map(Inbound::received)
     }
+}
+
+/// The number of runs that a channel has seen, including those that it has forgotten.
+fn runs_seen(runs: &[Inbound]) -> u64 {
+    runs.last().map_or(0, |newest| newest.received().ordinal)
+}
+
+fn remember<T>(runs: &mut Vec<T>, run: T) {
+    if runs.len() == RUNS_MAX {
+        runs.remove(0);
+    }
+    runs.push(run);
 }

@@ -7,7 +7,7 @@ use thiserror::Error;
 use transport::groups::Identified;
 use transport::{FinalEvent, NodeId, RequestId};
 
-use crate::{GlobalSnapshot, MessageCounts, MessageNumber, SnapshotId};
+use crate::{Announcement, GlobalSnapshot, MessageCounts, MessageNumber, SnapshotId};
 
 /// A message of the inner process or of the snapshot protocol. Both share one FIFO channel.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -59,18 +59,18 @@ pub enum SnapshotMessage<M, S> {
     },
     /// Announces that the sender has just started, on a network without reliable links.
     Started(Announcement),
-    /// Repeats that announcement later, for a peer that has missed or forgotten it.
-    Running(Announcement),
-}
-
-/// The identity of one start of a node.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-#[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-pub struct Announcement {
-    /// The incarnation with which the node started.
-    pub incarnation: u64,
-    /// A random number if the node started with an empty log and may have lost its disk, or else 0.
-    pub nonce: u64,
+    /// Passes on a later announcement, for a sender that has restarted or missed the first.
+    Running {
+        /// The receiver that made the announcement.
+        node: NodeId,
+        /// The announcement.
+        announcement: Announcement,
+    },
+    /// A reply to a marker of a snapshot that the sender does not record, because it knows the ID.
+    Ignored {
+        /// The snapshot.
+        id: SnapshotId,
+    },
 }
 
 /// A participant's local snapshot, or the reason why it was aborted.
@@ -267,8 +267,8 @@ pub enum AbortReason {
         /// The receiver.
         to: NodeId,
     },
-    /// A sender had not learned of its receiver's restart, and retries did not help in time.
-    #[error("{from} has not learned that {to} restarted")]
+    /// One end of a channel has restarted, and the two did not learn of each other in time.
+    #[error("{from} has not heard from {to} since one of them restarted")]
     RestartUnannounced {
         /// The sender.
         from: NodeId,

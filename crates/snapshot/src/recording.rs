@@ -181,7 +181,7 @@ impl<S, M: Clone> Recordings<S, M> {
         id: SnapshotId,
         from: NodeId,
         incarnation: u64,
-        received: Option<Received>,
+        received: impl Iterator<Item = Received>,
     ) -> Result<Option<RecordingResult<S, M>>, UnexpectedMarker> {
         let index = self.active.iter().position(|recording| recording.id == id);
         let index = if weakness("snapshot-ids-mixed") {

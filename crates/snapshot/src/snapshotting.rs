@@ -24,7 +24,7 @@
 //!
 //! A node that lost its disk restarts at incarnation 1. A participant that knows a later snapshot
 //! of that node replies `Outdated` to its marker, and the node starts an incarnation above that
-//! snapshot's.
+//! snapshot's. One that knows the same ID replies `Ignored`, and the node retries with the next.
 
 mod channels;
 
@@ -59,7 +59,7 @@ use crate::{
 };
 
 /// The approximate encoded size of a message's tag and number.
-const NUMBER_BYTES: usize = 6;
+const NUMBER_BYTES: usize = 9;
 /// The approximate encoded size of a message that carries only a snapshot ID and an incarnation.
 const CONTROL_BYTES: usize = 16;
 
@@ -280,7 +280,6 @@ where
             self.counts.markers_sent = self.counts.markers_sent.saturating_add(1);
         }
         self.marker_gate = cx.last_token();
-        self.repeat_announcement(cx);
 
         // Waiting requests can share this cut, because it was recorded after they arrived. `Join`
         // precedes the report, so it reaches the initiator before the snapshot can complete.
@@ -328,7 +327,10 @@ where
                 self.reply_if_outdated(from, id, cx);
                 let count = match unexpected {
                     UnexpectedMarker::Duplicate => &mut self.counts.markers_refused,
-                    UnexpectedMarker::Late => &mut self.counts.markers_late,
+                    UnexpectedMarker::Late => {
+                        self.reply_to_stale(from, SnapshotMessage::Ignored { id }, id, cx);
+                        &mut self.counts.markers_late
+                    }
                 };
                 *count = count.saturating_add(1);
             }
@@ -348,13 +350,24 @@ where
     }
 
     /// A stale ID may mean that its initiator has lost its disk. Its snapshots would then be ignored
-    /// until it learns which ID to exceed. A node with a channel from the initiator replies only to
-    /// the marker on that channel.
+    /// until it learns which ID to exceed.
     fn reply_if_outdated(&self, from: NodeId, id: SnapshotId, cx: &mut Context<'_, Self>) {
-        let newest = self.recordings.later_than(id);
+        if let Some(newest) = self.recordings.later_than(id) {
+            self.reply_to_stale(from, SnapshotMessage::Outdated { newest }, id, cx);
+        }
+    }
+
+    /// A node with a channel from the initiator replies only to the marker on that channel.
+    fn reply_to_stale(
+        &self,
+        from: NodeId,
+        reply: Message<P, R>,
+        id: SnapshotId,
+        cx: &mut Context<'_, Self>,
+    ) {
         let is_direct = self.senders.binary_search(&id.initiator).is_ok();
-        if let Some(newest) = newest.filter(|_| from == id.initiator || !is_direct) {
-            cx.send(id.initiator, SnapshotMessage::Outdated { newest });
+        if id.initiator != self.node && (from == id.initiator || !is_direct) {
+            cx.send(id.initiator, reply);
         }
     }
 
@@ -445,7 +458,10 @@ where
                 }
                 SnapshotMessage::Begin { id } => self.on_begin(from, id, cx),
                 SnapshotMessage::Started(start) => self.on_started(from, start, cx),
-                SnapshotMessage::Running(start) => self.on_running(from, start),
+                SnapshotMessage::Running { node, announcement } => {
+                    self.on_running(from, node, announcement);
+                }
+                SnapshotMessage::Ignored { id } => self.on_ignored(from, id, cx),
                 SnapshotMessage::Report(report) => self.on_report(from, *report, cx),
                 SnapshotMessage::Join { id } => self.on_join(from, id, cx),
                 SnapshotMessage::Outdated { newest } => self.on_outdated(newest, cx),

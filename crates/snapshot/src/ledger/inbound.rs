@@ -1,7 +1,6 @@
-//! The set of message numbers that have arrived on one channel, as a maximum with gaps.
+//! The set of message numbers that have arrived from one run of a sender, as a maximum with gaps.
 
 use alloc::collections::BTreeMap;
-use core::cmp::Ordering;
 
 use crate::counts::{MessageNumber, Received, Run};
 
@@ -15,9 +14,6 @@ pub(super) struct Inbound {
     received: Received,
     /// The first and the last number of each gap.
     gaps: BTreeMap<u64, u64>,
-    /// The highest message of a run that counts as an earlier one. That run may still announce a
-    /// lost disk.
-    uncounted: Option<MessageNumber>,
 }
 
 /// Whether a message has arrived after one that was sent later, or after a copy of itself.
@@ -28,61 +24,20 @@ pub(crate) enum Arrival {
 }
 
 impl Inbound {
-    /// A channel on which every message of `run` is expected.
-    pub(super) fn new(run: Run) -> Self {
-        let received = Received { run, ..Received::default() };
-        Self { received, gaps: BTreeMap::new(), uncounted: None }
+    /// The counts of a run whose first message at this node is `first`, which is not yet inserted.
+    pub(super) fn starting_at(first: MessageNumber, ordinal: u64) -> Self {
+        let baseline = u64::from(first.sequence()).saturating_sub(1);
+        let received = Received { run: first.run, ordinal, baseline, ..Received::default() };
+        Self { received, gaps: BTreeMap::new() }
     }
 
-    /// A channel whose first message at this incarnation is `first`.
-    pub(super) fn starting_at(first: MessageNumber) -> Self {
-        let mut inbound = Self::new(first.run);
-        inbound.received.baseline = u64::from(first.sequence).saturating_sub(1);
-        inbound
+    pub(super) const fn run(&self) -> Run {
+        self.received.run
     }
 
-    /// Handles the announcement of a restart from a log.
-    pub(super) fn on_restart(&mut self, run: Run) {
-        self.advance(run);
-        self.received.has_lost_disk = false;
-    }
-
-    /// Handles the announcement of a lost disk, which messages of `run` may have overtaken.
-    pub(super) fn on_lost_disk(&mut self, run: Run) {
-        if run != self.received.run {
-            let overtaking = self.uncounted.filter(|number| number.run == run);
-            *self = Self::new(run);
-            if let Some(number) = overtaking {
-                self.insert(number, true);
-            }
-        }
-        self.received.has_lost_disk = true;
-    }
-
-    /// Begins anew if `run` is later than the current one. Returns how the two compare.
-    fn advance(&mut self, run: Run) -> Ordering {
-        let order = run.compare(self.received.run);
-        if order.is_gt() {
-            let has_lost_disk = self.received.has_lost_disk;
-            *self = Self::new(run);
-            self.received.has_lost_disk = has_lost_disk;
-        }
-        order
-    }
-
-    pub(super) fn insert(&mut self, number: MessageNumber, keeps_gaps: bool) -> Arrival {
-        // A message of an earlier run is not counted.
-        if self.advance(number.run).is_lt() {
-            let is_higher =
-                |it: MessageNumber| it.run == number.run && it.sequence > number.sequence;
-            if !self.uncounted.is_some_and(is_higher) {
-                self.uncounted = Some(number);
-            }
-            return if self.received.highest == 0 { Arrival::InOrder } else { Arrival::Late };
-        }
-
+    pub(super) fn insert(&mut self, sequence: u32, keeps_gaps: bool) -> Arrival {
         let highest = self.received.highest;
-        let number = self.received.locate(number.sequence);
+        let number = self.received.locate(sequence);
         if number <= highest {
             self.fill(number);
             return Arrival::Late;
@@ -132,10 +87,9 @@ mod tests {
     use super::*;
 
     fn after(sequences: impl IntoIterator<Item = u32>) -> Inbound {
-        let run = Run::default();
-        let mut inbound = Inbound::new(run);
+        let mut inbound = Inbound::starting_at(MessageNumber::new(Run::default(), 1), 1);
         for sequence in sequences {
-            inbound.insert(MessageNumber { run, sequence }, true);
+            inbound.insert(sequence, true);
         }
         inbound
     }

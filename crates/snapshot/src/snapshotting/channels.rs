@@ -5,7 +5,8 @@ use transport::{Context, Effect, Input, NodeId, Process, Warning};
 
 use super::Snapshotting;
 use super::marks::TRAFFIC_BIT;
-use crate::incarnation::is_valid_number;
+use crate::counts::{Run, Start};
+use crate::incarnation::RANDOM_RANGE;
 use crate::ledger::Arrival;
 use crate::{
     AbortReason, Announcement, MessageNumber, Recorder, SnapshotEvent, SnapshotMessage,
@@ -24,51 +25,55 @@ where
         }
 
         let incarnation = self.incarnation.number;
-        let is_first = incarnation == 1 && cx.has_intact_log();
-        let nonce = if incarnation == 1 && !is_first { cx.choose(u64::MAX) + 1 } else { 0 };
-        let start = Announcement { incarnation, nonce };
-        self.ledger.begin_run(start);
-        if is_first {
+        let is_vouched = cx.has_intact_log();
+        let (start, random) = match incarnation {
+            1 if is_vouched => (Start::First, 0),
+            1 => (Start::EmptyLog, cx.choose(RANDOM_RANGE - 1) + 1),
+            _ => (Start::Restart, cx.choose(RANDOM_RANGE)),
+        };
+        self.ledger.begin_run(Run::new(incarnation, random), start, is_vouched);
+        if start == Start::First {
             return;
         }
 
+        let announcement = self.ledger.announcement(self.node);
+        self.ledger.hear(self.node, announcement, true);
         let is_neighbour = |node| self.senders.contains(node) || self.receivers.contains(node);
         for peer in self.members.iter().filter(|&peer| *peer != self.node && is_neighbour(peer)) {
-            cx.send(*peer, SnapshotMessage::Started(start));
-        }
-        if incarnation > 1 {
-            self.ledger.on_started(self.node, start, false);
-        }
-    }
-
-    /// Repeats the announcement of a restart, which every sender must know of for a snapshot to succeed.
-    pub(super) fn repeat_announcement(&self, cx: &mut Context<'_, Self>) {
-        let Some(start) = self.ledger.restart() else {
-            return;
-        };
-        for &sender in self.senders.iter().filter(|&&sender| sender != self.node) {
-            cx.send(sender, SnapshotMessage::Running(start));
+            cx.send(*peer, SnapshotMessage::Started(announcement));
         }
     }
 
     pub(super) fn on_started(
         &mut self,
         from: NodeId,
-        start: Announcement,
+        announcement: Announcement,
         cx: &mut Context<'_, Self>,
     ) {
-        if self.is_member(from)
-            && is_valid_number(start.incarnation)
-            && self.ledger.on_started(from, start, cx.has_intact_log())
-            && let Some(own) = self.ledger.start
-        {
-            cx.send(from, SnapshotMessage::Running(own));
+        if self.is_member(from) {
+            self.ledger.hear(from, announcement, true);
+            self.inform(from, self.node, self.ledger.announcement(from), cx);
         }
     }
 
-    pub(super) fn on_running(&mut self, from: NodeId, start: Announcement) {
-        if self.is_member(from) && is_valid_number(start.incarnation) {
-            self.ledger.on_running(from, start);
+    /// Passes the announcement of the receiver `node` on to `sender`.
+    pub(super) fn inform(
+        &mut self,
+        sender: NodeId,
+        node: NodeId,
+        announcement: Announcement,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if sender == self.node {
+            self.on_running(sender, node, announcement);
+        } else {
+            cx.send(sender, SnapshotMessage::Running { node, announcement });
+        }
+    }
+
+    pub(super) fn on_running(&mut self, from: NodeId, node: NodeId, announcement: Announcement) {
+        if self.is_member(from) && self.is_member(node) {
+            self.ledger.hear(node, announcement, false);
         }
     }
 

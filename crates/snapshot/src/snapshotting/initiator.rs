@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use transport::{Context, NodeId, Process, RequestId};
 
 use super::{Event, Snapshotting};
-use crate::collection::{Completion, UnexpectedReport};
+use crate::collection::{Completion, Missed, UnexpectedReport};
 use crate::incarnation::{NUMBER_MAX, is_valid_number};
 use crate::waiting::Pending;
 use crate::{
@@ -108,11 +108,8 @@ where
             return;
         };
 
-        let Completion { requests, joined, id, outcome } = completion;
-        for node in joined {
-            let outcome = Box::new(outcome.clone());
-            cx.send(node, SnapshotMessage::Outcome { id, outcome });
-        }
+        self.inform_peers(&completion, cx);
+        let Completion { requests, id, outcome, .. } = completion;
 
         // These failures are transient, so the clients need not see them.
         if let Err(AbortReason::RecordingsMax { .. } | AbortReason::RestartUnannounced { .. }) =
@@ -121,6 +118,30 @@ where
             return self.retry(requests, id, outcome, cx);
         }
         self.complete(requests, id, outcome, cx);
+    }
+
+    /// Handles `Ignored`: the snapshot cannot complete, but one with a new ID can.
+    pub(super) fn on_ignored(&mut self, from: NodeId, id: SnapshotId, cx: &mut Context<'_, Self>) {
+        if let Some(completion) = self.collections.abort_without_report(from, id) {
+            self.inform_peers(&completion, cx);
+            self.retry(completion.requests, id, completion.outcome, cx);
+        }
+    }
+
+    /// Relays the announcements that the snapshot lacked, and sends its result to the nodes that
+    /// joined it.
+    fn inform_peers(
+        &mut self,
+        completion: &Completion<R::State, P::Message>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        for &Missed { from, to, announcement } in &completion.missed {
+            self.inform(from, to, announcement, cx);
+        }
+        for &node in &completion.joined {
+            let outcome = Box::new(completion.outcome.clone());
+            cx.send(node, SnapshotMessage::Outcome { id: completion.id, outcome });
+        }
     }
 
     /// Requeues the requests, unless they have timed out.
@@ -135,7 +156,7 @@ where
         let (late, mut requests): (Vec<Pending>, Vec<Pending>) =
             requests.into_iter().partition(|it| it.deadline <= now);
         if !requests.is_empty() {
-            // An announcement has usually arrived by the time that its absence fails a snapshot. But
+            // A relayed announcement usually arrives before the next marker. But
             // initiators that collided would collide again after equal delays.
             let is_immediate = matches!(outcome, Err(AbortReason::RestartUnannounced { .. }))
                 && !requests.iter().any(|it| it.has_failed);

@@ -315,7 +315,8 @@ fn message_number_takes_at_most_eight_bytes() {
     use snapshot::SnapshotMessage;
     use transport::codec::{Bincode, Codec};
 
-    let largest = serde_json::json!({ "run": u16::MAX, "sequence": u32::MAX });
+    let bytes = [u8::MAX; 4];
+    let largest = serde_json::json!({ "run": bytes, "sequence": bytes });
     let number = serde_json::from_value(largest).unwrap();
     let bytes = |message: SnapshotMessage<u8, ()>| {
         let mut encoded = Vec::new();

@@ -104,25 +104,6 @@ fn messages_swapped_across_the_receivers_cut_abort() {
     assert_eq!(result(&mut cluster, B), Err(NOT_FIFO));
 }
 
-/// `A` reports, restarts and sends again, all before its marker reaches `B`.
-#[test]
-fn message_of_a_later_run_before_the_marker_is_never_excused() {
-    let members = [A, B];
-    let config = |node| {
-        let (senders, receivers) = if node == A { (vec![], vec![B]) } else { (vec![A], vec![]) };
-        let mesh = SnapshotConfig::new(node, members, Tally::default());
-        Config { senders, receivers, tolerates_loss: true, ..mesh }
-    };
-    let mut cluster = Cluster::<Bare>::new(members, config).start().unwrap();
-    let mut earlier = Cluster::<Bare>::new(members, config).start().unwrap();
-
-    restart(&mut cluster, A);
-    cluster.request(A, burst(B, 1)).unwrap();
-    earlier.request(A, TAKE).unwrap();
-    cluster.wire.drain(..).for_each(|it| earlier.wire.push_front(it));
-    assert_eq!(result(&mut earlier, A), Err(AbortReason::Restarted { node: A }));
-}
-
 #[test]
 fn restart_of_either_end_begins_the_counts_anew() {
     for (node, loses_disk) in [(A, false), (B, false), (A, true), (B, true)] {
@@ -152,6 +133,15 @@ fn receiver_counts_from_its_first_message_if_its_announcement_is_lost() {
 
     send_three(&mut cluster, |_| {});
     assert!(take(&mut cluster, C).is_ok());
+    send_three(&mut cluster, |wire| drop(wire.remove(1)));
+    assert_eq!(take(&mut cluster, C), Err(LOST));
+}
+
+#[test]
+fn late_announcement_excuses_no_gap() {
+    let mut cluster = start(false);
+    restart(&mut cluster, B);
+    cluster.wire.clear();
     send_three(&mut cluster, |wire| drop(wire.remove(1)));
     assert_eq!(take(&mut cluster, C), Err(LOST));
 }

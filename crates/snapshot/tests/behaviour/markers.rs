@@ -80,7 +80,8 @@ fn stale_initiator_is_told_newest_id() {
     cluster.inject(NODE, initiator, marker(newest)).unwrap();
 
     let responses = cluster.inject(NODE, initiator, marker(id(initiator, 1, 1))).unwrap();
-    assert_eq!(responses, [SnapshotMessage::Outdated { newest }]);
+    let ignored = SnapshotMessage::Ignored { id: id(initiator, 1, 1) };
+    assert_eq!(responses, [SnapshotMessage::Outdated { newest }, ignored]);
     assert_eq!(cluster.inject(NODE, initiator, marker(newest)).unwrap(), []);
 }
 

@@ -153,7 +153,7 @@ fn stored_variants_keep_their_indexes() {
         "Hello Message Acknowledge Outdated Congested Poll Handshake",
     );
     assert_variants::<SnapshotMessage<u64, u64>>(
-        "Process Marker Report Join Outcome Outdated Numbered Begin Started Running",
+        "Process Marker Report Join Outcome Outdated Numbered Begin Started Running Ignored",
     );
     assert_variants::<AbortReason>(
         "Timeout MarkerMissing RecordingsMax ChannelFull Restarted RepeatedId NumbersExhausted \

@@ -15,7 +15,7 @@
 //! | `woken` | no item waits for room when the last phase begins |
 //! | `no-loss` | `Checkpointed` has delivered every item by then, unless a node has restarted or the stages may overflow a queue |
 //! | `needless-abort` | no snapshot is aborted without a fault. In `Checkpointed`, network faults cause only timeouts |
-//! | `completes` | each snapshot of the last phase completes, unless the journals show a loss that is not tolerated, or bare `Snapshotting` may have missed a lost disk |
+//! | `completes` | each snapshot of the last phase completes, unless the journals show a loss that is not tolerated |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
@@ -51,18 +51,6 @@ const LARGE_BURST: u64 = 300;
 /// The longest time between the end of an epoch and a node's start in the next one.
 const RELEASE_MAX: Duration = Duration::from_millis(20);
 
-/// The faults that can lose an announcement, or deliver an outdated one.
-const LINK_FAULTS: [Fault; 8] = [
-    Fault::Loss,
-    Fault::Duplicate,
-    Fault::Reorder,
-    Fault::Delay,
-    Fault::Partition,
-    Fault::OneWay,
-    Fault::Partial,
-    Fault::Bandwidth,
-];
-
 /// The IDs of the timers. A lower one releases the node with that number.
 const OPERATION: u64 = u64::MAX;
 const SETTLED: u64 = u64::MAX - 1;
@@ -85,8 +73,6 @@ pub(super) struct Clients<S> {
     phase: Phase,
     /// The first abort that only a fault can explain.
     abort: Option<Violation>,
-    /// The first abort that only the loss of an announcement can explain.
-    unannounced: Option<Violation>,
     tally: Tally,
     situations: Situations,
     stack: PhantomData<S>,
@@ -103,8 +89,8 @@ enum Phase {
 struct Epoch {
     launch: Launch,
     has_restarted: bool,
-    /// The nodes that have lost a disk, with their number of crashes from then on.
-    wiped: BTreeMap<NodeId, u64>,
+    /// The nodes that have lost a disk.
+    wiped: BTreeSet<NodeId>,
     has_strayed: bool,
     /// Whether handshakes of an earlier restore of the same checkpoint may still arrive. They look
     /// like restarts.
@@ -113,7 +99,7 @@ struct Epoch {
 
 impl Epoch {
     const fn new(launch: Launch, has_twin: bool) -> Self {
-        Self { launch, has_restarted: false, wiped: BTreeMap::new(), has_strayed: false, has_twin }
+        Self { launch, has_restarted: false, wiped: BTreeSet::new(), has_strayed: false, has_twin }
     }
 
     /// Whether `Checkpointed` may have lost an item.
@@ -137,7 +123,6 @@ impl<S: Stack> Clients<S> {
             must_complete: false,
             phase: Phase::First,
             abort: None,
-            unannounced: None,
             tally: Tally::default(),
             situations: Situations::default(),
             stack: PhantomData,
@@ -149,13 +134,8 @@ impl<S: Stack> Clients<S> {
             |fault| matches!(fault, Fault::ClockOffset | Fault::ClockDrift | Fault::ClockJump);
         let has_fault =
             outcome.faults.iter().any(|(fault, count)| count > 0 && !is_harmless(fault));
-        let has_link_fault = LINK_FAULTS.iter().any(|&fault| outcome.faults.get(fault) > 0);
-        let may_be_unannounced =
-            has_link_fault || self.epoch().wiped.values().any(|&crashes| crashes > 1);
         if outcome.holds() && !has_fault {
             outcome.violation = self.abort.take();
-        } else if outcome.holds() && !may_be_unannounced {
-            outcome.violation = self.unannounced.take();
         }
 
         let wakes = self.plan().journals.borrow().wakes;
@@ -273,7 +253,11 @@ impl<S: Stack> Clients<S> {
         let mut has_loss = false;
         for (from, &sender) in &ends {
             for (to, &receiver) in &ends {
-                let Err(loss) = journals.check_intact(sender, receiver, self.plan().stack) else {
+                // A sender that has lost its disk may take its receiver's empty log for a first
+                // start. The items that went to the receiver's lost disk are then missing.
+                let are_both_wiped = epoch.wiped.contains(from) && epoch.wiped.contains(to);
+                let excuses_restart = !self.is_checkpointed() && !are_both_wiped;
+                let Err(loss) = journals.check_intact(sender, receiver, excuses_restart) else {
                     continue;
                 };
                 if self.is_checkpointed() && !epoch.may_lose() {
@@ -285,12 +269,9 @@ impl<S: Stack> Clients<S> {
         }
 
         let has_forgotten = journals.has_forgotten(epoch.launch.epoch);
-        has_loss |= match self.plan().stack {
-            // A restart that cannot exclude a loss counts as one.
-            StackName::Checkpointed => has_forgotten || !epoch.wiped.is_empty() || epoch.has_twin,
-            // A node with an empty log may take the next lost disk of a peer for its first start.
-            StackName::Bare => epoch.wiped.len() > 1,
-        };
+        // A restart that cannot exclude a loss counts as one.
+        has_loss |=
+            self.is_checkpointed() && (has_forgotten || !epoch.wiped.is_empty() || epoch.has_twin);
         drop(journals);
 
         self.must_complete = !epoch.has_strayed && (!has_loss || self.plan().tolerates_loss);
@@ -342,15 +323,7 @@ impl<S: Stack> Clients<S> {
         self.situations.add(ABORTED_FOR_LOSS, is_loss.into());
 
         if self.must_complete && self.last == Some(id) {
-            let violation =
-                Violation::new("completes", format!("{id}, after the faults: {reason}"));
-            if self.is_checkpointed() || self.epoch().wiped.is_empty() {
-                return Err(violation);
-            }
-            // Bare `Snapshotting` may repeat the ID of a snapshot from before a lost disk.
-            if is_loss || matches!(reason, AbortReason::Restarted { .. }) {
-                self.unannounced.get_or_insert(violation);
-            }
+            return Err(Violation::new("completes", format!("{id}, after the faults: {reason}")));
         }
         let epoch = self.epoch();
         if epoch.has_strayed || self.is_checkpointed() && epoch.may_lose() {
@@ -415,14 +388,12 @@ impl<S: Stack> Workload<S> for Clients<S> {
     fn on_crash(&mut self, node: NodeId, _: Cx<'_, '_, S>) {
         self.pending.crashed(node);
         if !self.restoring.contains(&node) {
-            let epoch = self.epoch_mut();
-            epoch.has_restarted = true;
-            epoch.wiped.entry(node).and_modify(|crashes| *crashes += 1);
+            self.epoch_mut().has_restarted = true;
         }
     }
 
     fn replace_disk(&mut self, node: NodeId, _: &Cluster<'_, S>) -> Option<S::Config> {
-        self.epoch_mut().wiped.entry(node).or_default();
+        self.epoch_mut().wiped.insert(node);
         Some(S::config(&self.epoch().launch, node))
     }
 

@@ -164,23 +164,21 @@ impl Journals {
         compare("exact-channel", &accounted, &sent)
     }
 
-    /// Checks that an idle channel has delivered each item once. In bare `Snapshotting`, it may
-    /// lack the first items, if they were sent before the receiver started again, and it has heard
-    /// from no other run of the sender.
+    /// Checks that an idle channel has delivered each item once. With `excuses_restart`, it may
+    /// lack the first items, if they were sent before the receiver started again.
     pub(super) fn check_intact(
         &self,
         sender: Position,
         receiver: Position,
-        stack: StackName,
+        excuses_restart: bool,
     ) -> Result<(), Violation> {
         let mut received = self.received(sender, receiver);
-        let has_other_runs = received.iter().any(|item| item.sent_at.run != sender.run);
         received.retain(|item| item.sent_at.run == sender.run);
         received.sort_unstable();
 
         let mut sent = self.sent(sender, receiver);
         let has_restarted = self.predecessors(receiver.run).next().is_some();
-        if stack == StackName::Bare && has_restarted && !has_other_runs {
+        if excuses_restart && has_restarted {
             let start = self.runs[receiver.run].started_at.get(sender.run).copied().unwrap_or(0);
             let is_awaited = |item: &Item| received.first().is_some_and(|first| first <= item);
             sent.retain(|item| item.sent_at.entries >= start || is_awaited(item));
