@@ -163,6 +163,8 @@ pub(crate) struct Received {
     pub(crate) baseline: u64,
     /// Whether a message in the channel state arrived after a later one.
     pub(crate) is_reordered: bool,
+    /// Whether the channel state has a message of this run that followed one of a run seen later.
+    pub(crate) is_overtaken: bool,
 }
 
 impl Received {
@@ -231,13 +233,14 @@ pub(crate) fn check_channel([sender, receiver]: [End<'_>; 2]) -> Result<(), Abor
         excused = excused.min(Some(received.baseline));
     }
 
+    let is_reordered = |it: &Received| it.is_reordered || it.is_overtaken && it.run != sender.run;
     let missing = if received.highest < last { last } else { received.missing };
     if Some(missing) > excused {
         let may_be_excused = receiver.start == Start::EmptyLog && heard.is_none();
         Err(if may_be_excused { unannounced } else { AbortReason::MessagesLost { from, to } })
     } else if Some(received.repeated) > excused {
         Err(AbortReason::MessagesRepeated { from, to })
-    } else if received.is_reordered {
+    } else if receiver.received_from(from).any(is_reordered) {
         Err(AbortReason::ChannelNotFifo { from, to })
     } else {
         Ok(())

@@ -8,8 +8,8 @@
 //! | reliable | `Fifo` resets the link, and delivers no earlier message | it counts both directions from zero |
 //! | other | its messages name its run, and it announces its start | it counts the messages of each run from zero, and excuses those that it has sent so far |
 //!
-//! A peer replies to an announcement with its own. If either is lost, the initiator of the next
-//! snapshot takes it from a report, and relays it.
+//! A peer replies to an announcement with its own. If a snapshot fails because either was lost,
+//! its initiator takes the announcement from a report, and relays it.
 //!
 //! A node with an empty log cannot tell a first start from a lost disk, unless the environment
 //! vouches for intact logs. Its peer then excuses messages only if it knows of another run.
@@ -91,8 +91,12 @@ impl Ledger {
     pub(crate) fn on_receive(&mut self, from: NodeId, number: MessageNumber) -> Arrival {
         let keeps_gaps = !self.tolerates_loss;
         let runs = self.inbound.entry(from).or_default();
+        let is_newest = runs.last().is_some_and(|newest| newest.run() == number.run);
         if let Some(inbound) = runs.iter_mut().rfind(|inbound| inbound.run() == number.run) {
-            return inbound.insert(number.sequence(), keeps_gaps);
+            return match inbound.insert(number.sequence(), keeps_gaps) {
+                Arrival::InOrder if !is_newest => Arrival::Overtaken(number.run),
+                arrival => arrival,
+            };
         }
 
         let mut inbound = Inbound::starting_at(number, runs_seen(runs).saturating_add(1));

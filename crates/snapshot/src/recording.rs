@@ -29,7 +29,7 @@ use core::mem;
 use transport::internal::SortedMap;
 use transport::{NodeId, Time, weakness};
 
-use crate::counts::Received;
+use crate::counts::{Received, Run};
 use crate::ledger::Arrival;
 use crate::{AbortReason, ChannelState, LocalState, MessageCounts, SnapshotId};
 
@@ -84,6 +84,8 @@ struct Channel<M> {
     messages: Vec<M>,
     /// Whether one of `messages` arrived after a later one.
     is_reordered: bool,
+    /// The runs of those that another run had overtaken.
+    overtaken: Vec<Run>,
 }
 
 /// The result of a finished recording: the local state, or the reason for the abort.
@@ -162,6 +164,7 @@ impl<S, M: Clone> Recordings<S, M> {
             closed_by: None,
             messages: Vec::new(),
             is_reordered: false,
+            overtaken: Vec::new(),
         };
         self.active.push(Recording {
             id,
@@ -201,7 +204,10 @@ impl<S, M: Clone> Recordings<S, M> {
         channel.closed_by = Some(incarnation);
 
         let is_reordered = channel.is_reordered;
-        counts.received.extend(received.map(|it| (from, Received { is_reordered, ..it })));
+        for run in received {
+            let is_overtaken = channel.overtaken.contains(&run.run);
+            counts.received.push((from, Received { is_reordered, is_overtaken, ..run }));
+        }
 
         Ok(self.take_if_finished(index))
     }
@@ -238,6 +244,11 @@ impl<S, M: Clone> Recordings<S, M> {
             }
             channel.messages.push(message.clone());
             channel.is_reordered |= arrival == Arrival::Late;
+            if let Arrival::Overtaken(run) = arrival
+                && !channel.overtaken.contains(&run)
+            {
+                channel.overtaken.push(run);
+            }
             true
         });
         ended

@@ -24,7 +24,7 @@
 //!
 //! A node that lost its disk restarts at incarnation 1. A participant that knows a later snapshot
 //! of that node replies `Outdated` to its marker, and the node starts an incarnation above that
-//! snapshot's. One that knows the same ID replies `Ignored`, and the node retries with the next.
+//! snapshot's. One that has finished with the same ID replies `Ignored`, and the node retries with the next.
 
 mod channels;
 

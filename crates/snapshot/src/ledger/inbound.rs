@@ -21,6 +21,8 @@ pub(super) struct Inbound {
 pub(crate) enum Arrival {
     InOrder,
     Late,
+    /// It is in order within its run, but another run has appeared since that one did.
+    Overtaken(Run),
 }
 
 impl Inbound {

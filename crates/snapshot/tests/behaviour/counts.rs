@@ -105,6 +105,24 @@ fn messages_swapped_across_the_receivers_cut_abort() {
 }
 
 #[test]
+fn message_of_an_earlier_run_after_one_of_the_later_run_aborts() {
+    for is_swapped in [false, true] {
+        let mut cluster = start(false);
+        send_three(&mut cluster, |_| {});
+        cluster.request(A, burst(B, 1)).unwrap();
+        let delayed = cluster.wire.pop_front().unwrap();
+        restart(&mut cluster, A);
+        cluster.settle().unwrap();
+
+        cluster.request(A, burst(B, 1)).unwrap();
+        cluster.wire.insert(is_swapped.into(), delayed);
+        cluster.request(B, TAKE).unwrap();
+        assert_eq!(result(&mut cluster, B).err(), is_swapped.then_some(NOT_FIFO));
+        assert!(take(&mut cluster, B).is_ok());
+    }
+}
+
+#[test]
 fn restart_of_either_end_begins_the_counts_anew() {
     for (node, loses_disk) in [(A, false), (B, false), (A, true), (B, true)] {
         let mut cluster = start(false);
