@@ -122,16 +122,32 @@ pub enum Command {
         /// The reply to the last operation.
         reply: Applied,
     },
+    /// As `Open`, with the leader's limit instead of the machine's.
+    OpenWithin {
+        /// The maximum number of open sessions.
+        sessions_max: usize,
+    },
+    /// As `Execute`, with the leader's limit instead of the machine's. The leader has checked the key.
+    ExecuteWithin {
+        /// The client's session.
+        session: SessionId,
+        /// The operation's sequence number in the session.
+        sequence: u64,
+        /// The operation.
+        operation: Operation,
+        /// The maximum length of the resulting value.
+        value_bytes_max: usize,
+    },
 }
 
 impl raft_core::Command for Command {
     const VERIFY_ENCODING: bool = false;
 
     fn weight_bytes(&self) -> usize {
-        // An upper bound on the encoded size of the tags, lengths, session and sequence number.
+        // An upper bound on the encoded size of the tags, lengths and numbers.
         const OVERHEAD_BYTES: usize = 32;
         let operation = match self {
-            Self::Open => return OVERHEAD_BYTES,
+            Self::Open | Self::OpenWithin { .. } => return OVERHEAD_BYTES,
             Self::Load { key, value } => return OVERHEAD_BYTES + key.len() + value.len(),
             Self::LoadSession { reply, .. } => {
                 let found = match reply {
@@ -142,7 +158,7 @@ impl raft_core::Command for Command {
                 };
                 return 2 * OVERHEAD_BYTES + found.map_or(0, |value| value.len());
             }
-            Self::Execute { operation, .. } => operation,
+            Self::Execute { operation, .. } | Self::ExecuteWithin { operation, .. } => operation,
         };
 
         let expected = match operation {

@@ -2,7 +2,7 @@
 
 /// The validated configuration of one node of the store.
 ///
-/// The first three settings affect the results of commands, and **must be the same on all nodes**.
+/// A command gets the limits of the leader that accepts it, so a change affects no earlier result.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
@@ -34,7 +34,7 @@ pub(crate) struct Snapshots {
     pub(crate) bytes: usize,
 }
 
-/// The limits that must be equal on all nodes, because the results of commands depend on them.
+/// The limits on which the results of commands depend.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Limits {
     pub(crate) sessions_max: usize,
@@ -45,6 +45,10 @@ pub(crate) struct Limits {
 impl Limits {
     pub(crate) const DEFAULT: Self =
         Self { sessions_max: 4_096, key_bytes_max: 1 << 10, value_bytes_max: 1 << 20 };
+
+    /// The limits for an operation whose sizes the leader has checked.
+    pub(crate) const NONE: Self =
+        Self { sessions_max: usize::MAX, key_bytes_max: usize::MAX, value_bytes_max: usize::MAX };
 }
 
 /// An invalid [`Config`].

@@ -27,11 +27,12 @@
 //! # Invariants
 //!
 //! - The applied index only increases: an entry at or below it has no effect.
-//! - There are at most `sessions_max` sessions. The least recently used is evicted, by log order.
+//! - A new session evicts those beyond `sessions_max`, the least recently used first, by log order.
 //!   Every attempt counts as a use, even a rejected one.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
 
 use raft_core::{Batch, Command as _, Index};
 use transport::Bytes;
@@ -57,9 +58,12 @@ use crate::{Applied, Command, Config, Operation, Rejection, Reply, SessionId};
 /// machine.apply(Index(3), &append).unwrap(); // a retry
 /// assert_eq!(machine.get(b"x"), Some(&"1".into()));
 /// ```
-#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Machine {
+    /// The configured limits. Equality ignores them.
     limits: Limits,
+    /// Whether `limits` have decided an entry since the last snapshot began.
+    depends_on_config: bool,
     map: Frozen<Bytes, Bytes>,
     sessions: Frozen<SessionId, Session>,
     /// Sessions by the index of their last use, the oldest first.
@@ -84,6 +88,7 @@ impl Machine {
     const fn with_limits(limits: Limits) -> Self {
         Self {
             limits,
+            depends_on_config: false,
             map: Frozen::new(),
             sessions: Frozen::new(),
             by_use: BTreeMap::new(),
@@ -122,15 +127,36 @@ impl Machine {
     /// The entry was already applied, or the command violates a session rule or a size limit. No
     /// value changes. Only a size limit consumes the sequence number.
     pub fn apply(&mut self, index: Index, command: &Command) -> Applied {
+        self.apply_within(self.limits, index, command)
+    }
+
+    /// Applies a command whose sizes a leader has checked, perhaps against other limits.
+    pub(crate) fn apply_admitted(&mut self, index: Index, command: &Command) -> Applied {
+        let lacks_limit = matches!(
+            command,
+            Command::Open | Command::Execute { operation: Operation::Append { .. }, .. }
+        );
+        self.depends_on_config |= lacks_limit;
+
+        let limits = if lacks_limit { self.limits } else { Limits::NONE };
+        self.apply_within(Limits { key_bytes_max: usize::MAX, ..limits }, index, command)
+    }
+
+    fn apply_within(&mut self, limits: Limits, index: Index, command: &Command) -> Applied {
         if index <= self.applied {
             let last = self.applied;
             return Err(Rejection::AlreadyApplied { last });
         }
         self.applied = index;
-        match command {
-            Command::Open => Ok(self.open(index)),
-            Command::Execute { session, sequence, operation } => {
-                self.execute_once(index, *session, *sequence, operation)
+        match *command {
+            Command::Open => Ok(self.open(index, limits.sessions_max)),
+            Command::OpenWithin { sessions_max } => Ok(self.open(index, sessions_max)),
+            Command::Execute { session, sequence, ref operation } => {
+                self.execute_once(index, session, sequence, operation, limits)
+            }
+            Command::ExecuteWithin { session, sequence, ref operation, value_bytes_max } => {
+                let limits = Limits { value_bytes_max, ..Limits::NONE };
+                self.execute_once(index, session, sequence, operation, limits)
             }
             Command::Load { .. } | Command::LoadSession { .. } => Err(Rejection::OnlyInSnapshots),
         }
@@ -156,6 +182,7 @@ impl Machine {
     /// assert_eq!(copy, machine);
     /// ```
     pub fn freeze(&mut self) {
+        self.depends_on_config = false;
         self.map.freeze();
         self.sessions.freeze();
     }
@@ -213,7 +240,10 @@ impl Machine {
                     let fresh = Session { sequence, reply, used };
                     self.sessions.insert(session, fresh);
                 }
-                Command::Open | Command::Execute { .. } => {}
+                Command::Open
+                | Command::OpenWithin { .. }
+                | Command::Execute { .. }
+                | Command::ExecuteWithin { .. } => {}
             }
         }
     }
@@ -251,14 +281,23 @@ impl Machine {
         self.limits
     }
 
-    fn open(&mut self, index: Index) -> Reply {
+    pub(crate) const fn depends_on_config(&self) -> bool {
+        self.depends_on_config
+    }
+
+    /// The replicated state. `by_use` follows from the sessions.
+    fn state(&self) -> impl Eq + Hash {
+        (&self.map, &self.sessions, self.applied)
+    }
+
+    fn open(&mut self, index: Index, sessions_max: usize) -> Reply {
         let session = SessionId(index);
         let reply = Reply::Opened { session };
         let fresh = Session { sequence: 0, reply: Ok(reply.clone()), used: index };
         self.sessions.insert(session, fresh);
         self.by_use.insert(index, session);
 
-        while self.sessions.len() > self.limits.sessions_max {
+        while self.sessions.len() > sessions_max {
             let Some((_, oldest)) = self.by_use.pop_first() else {
                 break;
             };
@@ -273,6 +312,7 @@ impl Machine {
         id: SessionId,
         sequence: u64,
         operation: &Operation,
+        limits: Limits,
     ) -> Applied {
         let Some(session) = self.sessions.get_mut(&id) else {
             return Err(Rejection::SessionClosed);
@@ -295,10 +335,24 @@ impl Machine {
             return Err(Rejection::SequenceGap { last });
         }
 
-        let reply = execute(&mut self.map, self.limits, operation);
+        let reply = execute(&mut self.map, limits, operation);
         session.sequence = sequence;
         session.reply = reply.clone();
         reply
+    }
+}
+
+impl PartialEq for Machine {
+    fn eq(&self, other: &Self) -> bool {
+        self.state() == other.state()
+    }
+}
+
+impl Eq for Machine {}
+
+impl Hash for Machine {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.state().hash(hasher);
     }
 }
 

@@ -2,6 +2,14 @@
 //!
 //! The store adds no messages or records of its own. It rejects oversized requests before they
 //! reach the log.
+//!
+//! # Limits
+//!
+//! No node's configuration decides the result of an entry. The leader checks the sizes in a request.
+//! If a result also depends on the state, it writes its limit into the command.
+//!
+//! Logs from before 0.2.0 lack those limits, so the configured ones apply to their entries. A node
+//! replaces such entries with a snapshot at once.
 
 use alloc::vec::Vec;
 
@@ -9,7 +17,8 @@ use raft_core::{Index, Raft, RecoverError};
 use replica::{EventOf, Plan, Replica};
 use transport::{Context, Input, Process, Recover, Stored, Time};
 
-use crate::{Applied, Ask, Command, Config, Event, Machine, Refusal, Reply, Request};
+use crate::config::Limits;
+use crate::{Applied, Ask, Command, Config, Event, Machine, Operation, Refusal, Reply, Request};
 
 /// Snapshot chunk size limits, which bound the work of one step.
 const PART_COMMANDS_MAX: usize = 1_024;
@@ -118,6 +127,7 @@ impl From<EventOf<Machine>> for Event {
             replica::Event::Refused { request, leader, refusal } => {
                 let refusal = match refusal {
                     replica::Refusal::Raft(refusal) => Refusal::Raft(refusal),
+                    replica::Refusal::NoLiveQuorum => Refusal::NoLiveQuorum,
                     _ => Refusal::RepeatedId,
                 };
                 Self::Refused { request, leader, refusal }
@@ -136,9 +146,15 @@ impl replica::Machine for Machine {
     type Reply = Applied;
 
     fn plan(&self, ask: &Ask, _: Time, _: &Raft<Command>) -> Plan<Self> {
+        let Limits { sessions_max, value_bytes_max, .. } = self.limits();
         match ask.clone() {
             Ask::Get { .. } => Plan::Read,
-            Ask::Open => Plan::Write(Command::Open),
+            Ask::Open => Plan::Write(Command::OpenWithin { sessions_max }),
+            Ask::Execute { session, sequence, operation: operation @ Operation::Append { .. } } => {
+                let command =
+                    Command::ExecuteWithin { session, sequence, operation, value_bytes_max };
+                Plan::Write(command)
+            }
             Ask::Execute { session, sequence, operation } => {
                 Plan::Write(Command::Execute { session, sequence, operation })
             }
@@ -148,7 +164,7 @@ impl replica::Machine for Machine {
     }
 
     fn apply(&mut self, index: Index, command: &Command) -> Option<Applied> {
-        Some(Self::apply(self, index, command))
+        Some(self.apply_admitted(index, command))
     }
 
     fn read(&self, ask: &Ask) -> Applied {
@@ -174,6 +190,10 @@ impl replica::Machine for Machine {
             self.freeze();
         }
         Some(self.next_part(PART_COMMANDS_MAX, PART_BYTES_MAX))
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.depends_on_config()
     }
 
     fn abandon_snapshot(&mut self) {

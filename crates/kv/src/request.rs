@@ -40,7 +40,8 @@ pub enum Ask {
         /// The key.
         key: Bytes,
     },
-    /// Changes the cluster membership: see [`raft_core::Request::Change`].
+    /// Changes the cluster membership, if a quorum of the new voters is running: see
+    /// [`raft_core::Request::Change`].
     Change {
         /// The new membership.
         members: Box<Members>,
@@ -160,4 +161,7 @@ pub enum Refusal {
         /// The limit.
         bytes_max: usize,
     },
+    /// Too many voters of the new membership are down or behind, so nothing could commit.
+    #[error("too few voters of the new membership are running and have caught up")]
+    NoLiveQuorum,
 }

@@ -133,4 +133,7 @@ pub enum Refusal {
     /// and had no result by then.
     #[error("the request was not executed in time")]
     TimedOut,
+    /// Too many voters of the new membership are down or behind, so nothing could commit.
+    #[error("too few voters of the new membership are running and have caught up")]
+    NoLiveQuorum,
 }

@@ -333,6 +333,9 @@ impl Model {
             Command::Execute { session, sequence, operation } => {
                 (session.0.0, *sequence, operation)
             }
+            Command::OpenWithin { .. } | Command::ExecuteWithin { .. } => {
+                unreachable!("the generator writes no limits")
+            }
             Command::Load { .. } | Command::LoadSession { .. } => {
                 return Err(Rejection::OnlyInSnapshots);
             }

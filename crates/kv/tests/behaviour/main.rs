@@ -3,7 +3,9 @@
 mod cluster;
 mod groups;
 mod harness;
+mod limits;
 mod machine;
+mod members;
 mod restart;
 #[cfg(feature = "serde")]
 mod serde;

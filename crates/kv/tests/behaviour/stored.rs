@@ -4,6 +4,7 @@
 use kv::{Ask, Command, Config, Event, Kv, Operation, Rejection, Reply, Request, SessionId};
 use raft_core::{Index, Message, Record};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
+use transport::codec::{Bincode, Codec};
 use transport::driver::Now;
 use transport::{Driver, Effect, NodeId, RequestId, Time};
 
@@ -17,13 +18,25 @@ fn first_release_encodings_are_unchanged() {
 /// A snapshot stores the last reply or rejection of each session.
 #[test]
 fn stored_variants_keep_their_indexes() {
-    assert_variants::<Command>("Open Execute Load LoadSession");
+    assert_variants::<Command>("Open Execute Load LoadSession OpenWithin ExecuteWithin");
     assert_variants::<Operation>("Put Append CompareAndSet Delete");
     assert_variants::<Reply>("Opened Written Mismatch Deleted Value Changed HandedOver");
     assert_variants::<Rejection>(
         "SessionClosed AlreadyAnswered SequenceGap SequenceZero AlreadyApplied KeyTooLong
          ValueTooLong OnlyInSnapshots",
     );
+}
+
+/// Logs have these bytes from 0.2.0 on. Never regenerate them.
+#[test]
+fn commands_with_limits_keep_their_format() {
+    let decode = |bytes: &[u8]| Bincode.decode::<Command>(bytes).unwrap();
+    assert_eq!(decode(&[4, 7]), Command::OpenWithin { sessions_max: 7 });
+
+    let (session, operation) =
+        (SessionId(Index(2)), Operation::Append { key: "k".into(), value: "v".into() });
+    let append = Command::ExecuteWithin { session, sequence: 3, operation, value_bytes_max: 9 };
+    assert_eq!(decode(&[5, 2, 3, 1, 1, b'k', 1, b'v', 9]), append);
 }
 
 /// Long enough after the start for a sole voter to elect itself.

@@ -10,6 +10,7 @@
 //! | a learner is added or removed; nothing changes | at once | |
 //! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
 //! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
+//! | a [`Plan::Change`] changes the voters or their quorums | the live ones form both quorums | `Refusal::NoLiveQuorum` |
 //! | the leadership is transferred to a named voter | it has responded recently | `CannotLead` |
 //! | the leadership is transferred without a target | at once, to [`Replica::successor`] | |
 //! | the version is raised | all members are live, and support it | `HeldBack` |
@@ -19,8 +20,8 @@
 //! - A rejected change has appended nothing.
 //! - Only `AddLearner` and `Join` add a member, and only as a learner.
 //! - A replaced voter leaves in the configuration that adds its successor.
-//! - A change that keeps the voters keeps their quorum system. Any other leads to majority quorums,
-//!   which the probe assumes.
+//! - A `ClusterChange` that keeps the voters keeps their quorum system. Any other leads to majority
+//!   quorums, which the probe assumes.
 //! - A `Join` is decided only when the machine has applied every committed removal.
 //!
 //! # Timeout
@@ -204,15 +205,7 @@ impl<M: Machine, W> Replica<M, W> {
         reply: ChangeReply<M>,
         cx: &Context<'_, P>,
     ) -> Option<Plan<M>> {
-        // Continue this request's probe, or begin one. Those of completed requests are dropped.
-        let term = self.raft.term();
-        let probes = &mut self.planner.probes;
-        probes.retain(|ticket, probe| probe.term == term && self.open.contains(*ticket));
-        let running = probes.remove(&ticket);
-        let commit = self.raft.commit_index();
-        let probe = running.unwrap_or_else(|| Probe { term, commit, timer: self.start_timer(cx) });
-
-        let is_over = self.has_expired(probe.timer, self.silence_max(), cx);
+        let (probe, is_over) = self.take_probe(ticket, cx);
         Some(match self.decide(change, &probe, cx.now()) {
             Ok(Decision::Change(members)) => Plan::Change(Box::new(members), reply(Ok(()))),
             Ok(Decision::Transfer(to)) => Plan::Transfer(to, reply(Ok(()))),
@@ -224,6 +217,43 @@ impl<M: Machine, W> Replica<M, W> {
             }
             Err(rejection) => Plan::Answer(reply(Err(rejection))),
         })
+    }
+
+    /// Whether the voters of a [`Plan::Change`] could commit and elect a leader. Returns `None` if
+    /// the request must be planned again soon.
+    #[cold]
+    pub(super) fn has_live_quorum<P: Process>(
+        &mut self,
+        ticket: u64,
+        members: &Members,
+        cx: &Context<'_, P>,
+    ) -> Option<bool> {
+        let (probe, is_over) = self.take_probe(ticket, cx);
+        let missing = self.not_live(&probe);
+        let is_live = |node: &NodeId| !missing.contains(node);
+
+        let voters = members.voters();
+        let keeps_voters = self.raft.members().is_some_and(|current| current.voters() == voters);
+        if keeps_voters || voters.is_read_quorum(is_live) && voters.is_write_quorum(is_live) {
+            return Some(true);
+        }
+        if is_over {
+            return Some(false);
+        }
+        self.planner.probes.insert(ticket, probe);
+        None
+    }
+
+    /// Removes this request's probe, or begins one, and tells whether it has timed out. Those of
+    /// completed requests are dropped.
+    fn take_probe<P: Process>(&mut self, ticket: u64, cx: &Context<'_, P>) -> (Probe, bool) {
+        let term = self.raft.term();
+        let probes = &mut self.planner.probes;
+        probes.retain(|ticket, probe| probe.term == term && self.open.contains(*ticket));
+        let running = probes.remove(&ticket);
+        let commit = self.raft.commit_index();
+        let probe = running.unwrap_or_else(|| Probe { term, commit, timer: self.start_timer(cx) });
+        (probe, self.has_expired(probe.timer, self.silence_max(), cx))
     }
 
     fn decide(

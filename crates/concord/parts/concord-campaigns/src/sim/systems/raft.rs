@@ -232,8 +232,11 @@ impl System for Raft {
             raft = raft.transfer_log_bytes_max(bytes_max).snapshot_transfer_timeout(Duration::ZERO);
         }
 
+        // `Kv` must agree although its nodes have different limits.
+        let is_kv = limits.transfer_log_bytes_max.is_none() && !limits.has_persistent_machine;
+        let extra_sessions = if is_kv { id.0 as usize % 2 } else { 0 };
         let kv = kv::Config::new(raft)
-            .sessions_max(limits.sessions_max)
+            .sessions_max(limits.sessions_max + extra_sessions)
             .and_then(|config| config.snapshot_entries(limits.snapshot_entries))
             .and_then(|config| limits.small.apply_to_store(config))
             .map_err(TestbedError::new)?;

@@ -49,11 +49,10 @@ impl Proposals {
         for batch in committed.batches() {
             machine.apply_batch(batch, |index, result| {
                 // Only the first copy of a write takes effect, and only in an open session.
-                if let Some(&Command::Execute { session, sequence, .. }) =
-                    committed.command(index).flatten()
+                if let Some((write, _)) = committed.command(index).flatten().and_then(write_of)
                     && result.is_ok()
                 {
-                    order.extend(self.operations.remove(&(session, sequence)));
+                    order.extend(self.operations.remove(&write));
                 }
             });
         }
@@ -69,7 +68,7 @@ impl Proposals {
 
         let entries = |batch| (Batch::first(batch).0..).zip(Batch::entries(batch));
         for (index, command) in committed.batches().iter().flat_map(entries) {
-            let &Command::Execute { session, sequence, ref operation } = command else { continue };
+            let Some(((session, sequence), operation)) = write_of(command) else { continue };
             if **operation.key() == *load::KEY.as_bytes() {
                 continue;
             }
@@ -85,5 +84,15 @@ impl Proposals {
             }
         }
         Ok(())
+    }
+}
+
+const fn write_of(command: &Command) -> Option<(Write, &kv::Operation)> {
+    match *command {
+        Command::Execute { session, sequence, ref operation }
+        | Command::ExecuteWithin { session, sequence, ref operation, .. } => {
+            Some(((session, sequence), operation))
+        }
+        _ => None,
     }
 }
