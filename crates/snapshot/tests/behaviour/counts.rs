@@ -180,19 +180,30 @@ fn restart_of_the_receiver_hides_no_message_that_overtook_the_marker() {
     assert_eq!((snapshot.id.number, snapshot.states[&A].sent), (2, 1));
 }
 
-/// `B` has forgotten all it knew of `A`, whose announcement of an empty log follows.
+/// The first node has forgotten all it knew of the second, whose announcement of an empty log follows.
 #[test]
 fn peers_lose_their_disks_one_after_the_other() {
-    let mut cluster = start(false);
-    for node in [B, A] {
+    for nodes in [[A, B], [B, A]] {
+        let mut cluster = start(false);
+        for node in nodes {
+            send_three(&mut cluster, |_| {});
+            cluster.crash(node, 0).unwrap();
+            cluster.replace_disk(node, []).unwrap();
+            cluster.restart(node).unwrap();
+            cluster.settle().unwrap();
+        }
         send_three(&mut cluster, |_| {});
-        cluster.crash(node, 0).unwrap();
-        cluster.replace_disk(node, []).unwrap();
-        cluster.restart(node).unwrap();
-        cluster.settle().unwrap();
+        assert!(take(&mut cluster, C).is_ok());
     }
-    send_three(&mut cluster, |_| {});
-    assert!(take(&mut cluster, C).is_ok());
+}
+
+#[test]
+fn first_message_after_an_announced_restart_is_counted() {
+    let mut cluster = start(false);
+    restart(&mut cluster, B);
+    cluster.settle().unwrap();
+    send_three(&mut cluster, |wire| drop(wire.remove(0)));
+    assert_eq!(take(&mut cluster, C), Err(LOST));
 }
 
 #[test]
