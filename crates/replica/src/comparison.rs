@@ -20,9 +20,9 @@
 //! | idle | its state was found to differ, and has since been reloaded | requests a comparison |
 //!
 //! A node whose verdict is [`Verdict::Diverged`] hands its leadership over and withholds its
-//! snapshots. Unless it [only warns](Comparisons::only_warn), it is also *fenced*: it serves no
-//! client and wins no election, but still votes and replicates. If all voters have diverged, one
-//! may still lead, because a new comparison needs a leader. The process
+//! snapshots. It is *fenced*: it serves no client and wins no election, but still votes and
+//! replicates. If all voters have diverged, one may still lead, because a new comparison needs a
+//! leader. The process
 //! [stores](crate::Replica::store_divergence) that verdict and [recalls](Comparisons::recall) it
 //! after a restart, so only a later comparison clears it, unless the node restarts as the only
 //! voter.
@@ -47,7 +47,7 @@ use core::time::Duration;
 use raft_core::{Index, Members, Raft};
 use transport::{Context, NodeId, Process, Time, Warning};
 
-use fence::{Handover, Withholding};
+use fence::Handover;
 pub use table::{Comparison, Verdict};
 use table::{Definition, Table};
 
@@ -134,7 +134,7 @@ impl<S> Progress<S> {
         self.running.as_ref().map(|running| running.index)
     }
 
-    /// The other members that have diverged, and this node if it is fenced. Return them from
+    /// The members that have diverged. Return them from
     /// [`Machine::has_diverged`](crate::Machine::has_diverged).
     #[must_use]
     pub fn fenced(&self) -> &[NodeId] {
@@ -171,8 +171,8 @@ pub struct Comparisons<D> {
     table: Table<D>,
     /// The time between periodic comparisons, or `None` to compare only on request.
     interval: Option<Duration>,
-    /// Whether a divergence fences this node, instead of only raising a warning.
-    fences: bool,
+    /// Whether a node without peers requests periodic comparisons too.
+    compares_alone: bool,
     /// Tells which digests are comparable.
     definition: Definition<D>,
     /// When the next scan step is due.
@@ -190,7 +190,7 @@ pub struct Comparisons<D> {
     /// Whether this node was fenced after the last `advance`, which has yet to report it.
     is_newly_fenced: bool,
     /// Set when the first snapshot is withheld, and cleared when another node leads.
-    withholding: Option<Withholding>,
+    has_withheld: bool,
     /// This node's last handover since it diverged.
     handover: Option<Handover>,
 }
@@ -202,7 +202,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         Self {
             table: Table::new(),
             interval,
-            fences: true,
+            compares_alone: false,
             definition: |_| 0,
             step_at: None,
             request_at: None,
@@ -211,15 +211,16 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             deadline: None,
             diverged_at: None,
             is_newly_fenced: false,
-            withholding: None,
+            has_withheld: false,
             handover: None,
         }
     }
 
-    /// Disables fencing. A diverged node keeps serving, and leads while no other voter can.
+    /// Requests the periodic comparisons even without peers, for a process that has another use for
+    /// its digests.
     #[must_use]
-    pub const fn only_warn(mut self) -> Self {
-        self.fences = false;
+    pub const fn even_alone(mut self) -> Self {
+        self.compares_alone = true;
         self
     }
 
@@ -293,12 +294,11 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         // The machine plans leadership transfers, and must know whom to avoid.
         let diverged = self.rows().iter().filter(|row| row.current_verdict() == Verdict::Diverged);
         progress.fenced = diverged.map(|row| row.node).collect();
-        progress.fenced.retain(|node| self.fences || *node != raft.config().id());
 
         if self.diverged_at.is_some() {
             actions.successor = self.successor(raft, now);
-            actions.hands_over = self.begin_handover(actions.successor, raft, now);
-            self.review_withholding(actions.successor, raft, cx);
+            actions.hands_over = self.begin_handover(raft, now);
+            self.review_withholding(raft);
         }
         actions.is_newly_fenced = mem::take(&mut self.is_newly_fenced);
         actions
@@ -342,7 +342,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     /// Whether this node is fenced. The process must then reject the requests of clients.
     #[must_use]
     pub const fn is_fenced(&self) -> bool {
-        self.fences && self.diverged_at.is_some()
+        self.diverged_at.is_some()
     }
 
     /// The index of the comparison that found this node diverged. Cleared when it agrees again.
@@ -408,8 +408,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let own_row = self.rows().iter().find(|row| row.node == own);
         let diverged_at = own_row.and_then(Comparison::diverged_at);
         if diverged_at.is_some() && self.diverged_at.is_none() {
-            self.is_newly_fenced = self.fences;
-            self.withholding = None;
+            self.is_newly_fenced = true;
+            self.has_withheld = false;
             self.handover = None;
         }
         self.diverged_at = diverged_at;
@@ -457,7 +457,9 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let own = raft.config().id();
         let is_periodic = self.interval.is_some();
         // A node without peers has nothing to compare, but may have a verdict to clear.
-        let is_useful = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
+        let is_useful = self.compares_alone
+            || self.verdict_of(own) == Verdict::Diverged
+            || !peers(raft).is_empty();
         let is_wanted = is_periodic && raft.leader() == Some(own) && is_useful
             || self.wants_recheck(progress, raft);
 
@@ -470,13 +472,9 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let (verdict, index) = row.verdict();
         let (kind, finding) = match verdict {
             _ if old == verdict => return None,
-            Verdict::Diverged if self.fences => (
-                "replica-diverged",
-                "has diverged from the majority, and no longer serves or leads: restart it, and replace it if it still differs",
-            ),
             Verdict::Diverged => (
                 "replica-diverged",
-                "has diverged from the majority, and still serves: restart it, and replace it if it still differs",
+                "has diverged from the majority, and no longer serves or leads: restart it, and replace it if it still differs",
             ),
             Verdict::Differs => {
                 ("replicas-differ", "differs from another node, and no majority has decided yet")

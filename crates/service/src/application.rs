@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::codec::{self, COMMAND_DEPTH_MAX};
+use crate::codec::{self, COMMAND_DEPTH_MAX, Shape};
 use crate::entry::ENTRY_VERSION;
 use crate::error::Halt;
 use crate::{Commit, Context, DiskError, DiskService, MetadataRow, Replicated, Service};
@@ -52,18 +52,24 @@ impl Build {
     }
 }
 
-/// The encoded reply to a command that was applied, or why it cannot be encoded.
-pub(crate) type Reply = Result<Vec<u8>, String>;
+/// The reply to a command that was applied.
+pub(crate) struct Reply {
+    /// Its encoding, or why it has none.
+    pub(crate) encoded: Result<Vec<u8>, String>,
+    /// For the replay check, which only a state in memory has.
+    pub(crate) fingerprint: Option<u64>,
+}
 
 pub(crate) trait Application: Send {
     /// The user's value, for queries.
     fn state(&self) -> &dyn Any;
 
-    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt>;
+    /// `index` is the log index, which errors name.
+    fn execute(&mut self, index: u64, command: &[u8], context: Context) -> Result<Reply, Halt>;
 
     fn timer(&self) -> Option<Duration>;
 
-    fn fire_timer(&mut self, context: Context) -> Result<(), Halt>;
+    fn fire_timer(&mut self, index: u64, context: Context) -> Result<(), Halt>;
 }
 
 pub(crate) trait InMemory: Application {
@@ -73,6 +79,9 @@ pub(crate) trait InMemory: Application {
     fn save(&self, writer: &mut dyn Write) -> Result<(), String>;
 
     fn custom_digest(&self) -> Option<u64>;
+
+    /// See [`codec::digest`]. Returns `None` if the state cannot be serialized.
+    fn default_digest(&self, only: Option<&Shape>) -> Option<(u64, Shape)>;
 }
 
 /// The storage methods of [`DiskService`].
@@ -90,8 +99,8 @@ pub(crate) trait Database: Application {
     fn digest(&mut self) -> Result<Option<u64>, DiskError>;
 }
 
-fn decode_error(context: Context) -> impl FnOnce(String) -> Halt {
-    move |cause| Halt::Undecodable { index: context.index, cause }
+fn decode_error(index: u64) -> impl FnOnce(String) -> Halt {
+    move |cause| Halt::Undecodable { index, cause }
 }
 
 impl<S: Service> Application for S {
@@ -99,16 +108,17 @@ impl<S: Service> Application for S {
         self
     }
 
-    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
-        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(context))?;
-        Ok(codec::encode(&self.apply(command, context)))
+    fn execute(&mut self, index: u64, command: &[u8], context: Context) -> Result<Reply, Halt> {
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(index))?;
+        let reply = self.apply(command, context);
+        Ok(Reply { encoded: codec::encode(&reply), fingerprint: codec::reply_fingerprint(&reply) })
     }
 
     fn timer(&self) -> Option<Duration> {
         self.next_timer()
     }
 
-    fn fire_timer(&mut self, context: Context) -> Result<(), Halt> {
+    fn fire_timer(&mut self, _: u64, context: Context) -> Result<(), Halt> {
         self.on_timer(context);
         Ok(())
     }
@@ -126,12 +136,16 @@ impl<S: Service> InMemory for S {
     fn custom_digest(&self) -> Option<u64> {
         self.digest()
     }
+
+    fn default_digest(&self, only: Option<&Shape>) -> Option<(u64, Shape)> {
+        codec::digest(self, only)
+    }
 }
 
 struct DiskAdapter<D>(D);
 
-fn apply_error(context: Context) -> impl FnOnce(DiskError) -> Halt {
-    move |error| Halt::database(format_args!("apply log entry {}", context.index), &*error)
+fn apply_error(index: u64) -> impl FnOnce(DiskError) -> Halt {
+    move |error| Halt::database(format_args!("apply log entry {index}"), &*error)
 }
 
 impl<D: DiskService> Application for DiskAdapter<D> {
@@ -139,17 +153,18 @@ impl<D: DiskService> Application for DiskAdapter<D> {
         &self.0
     }
 
-    fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
-        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(context))?;
-        Ok(codec::encode(&self.0.apply(command, context).map_err(apply_error(context))?))
+    fn execute(&mut self, index: u64, command: &[u8], context: Context) -> Result<Reply, Halt> {
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(index))?;
+        let reply = self.0.apply(command, context).map_err(apply_error(index))?;
+        Ok(Reply { encoded: codec::encode(&reply), fingerprint: None })
     }
 
     fn timer(&self) -> Option<Duration> {
         self.0.next_timer()
     }
 
-    fn fire_timer(&mut self, context: Context) -> Result<(), Halt> {
-        self.0.on_timer(context).map_err(apply_error(context))
+    fn fire_timer(&mut self, index: u64, context: Context) -> Result<(), Halt> {
+        self.0.on_timer(context).map_err(apply_error(index))
     }
 }
 

@@ -6,15 +6,18 @@
 //! `#[serde(tag)]`, `untagged` and `flatten`.
 
 mod digest;
-pub(crate) use digest::{DEFINITION as DIGEST_DEFINITION, Digester};
+pub(crate) use digest::Digester;
 
 mod fields;
 pub(crate) use fields::first_lost;
 
 mod fingerprint;
-pub(crate) use fingerprint::fingerprint;
+pub(crate) use fingerprint::{DIGEST_DEFINITION, digest, fingerprint, pair, reply_fingerprint};
 
 mod nulls;
+
+mod shape;
+pub(crate) use shape::Shape;
 
 use std::io::{BufReader, BufWriter, Read, Write};
 

@@ -352,8 +352,8 @@ impl Config {
             .origin(origin)
             .rewrite_lost_log()
             .step_limit(self.step_limit)
-            // Reserve one extra slot for the leadership transfer at shutdown.
-            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);
+            // Reserve slots for the leadership transfer and the baseline at shutdown.
+            .requests_max(self.limits.requests_max + WATCH_READS_MAX + 2);
         for (id, address) in &self.initial_members {
             runtime = runtime.peer_by_name(NodeId(*id), address);
         }

@@ -73,14 +73,13 @@ pub trait DiskService: Sized + Send + 'static {
     fn load(&mut self, part: &[u8]) -> Result<(), DiskError>;
 
     /// Returns a hash of your data, without the index and the metadata, so that
-    /// [diverged replicas](crate::docs::divergence) are detected. With `None` nothing is compared.
+    /// [diverged replicas](crate::docs::divergence) are detected. `Ok(None)` opts out: a node then
+    /// serves a wrong state unnoticed.
     ///
     /// Like [`apply`](Self::apply), it must see the writes of the open transaction. It must change
     /// nothing, and be equal for equal data in all builds of one `VERSION`. All nodes call it at
     /// the same entry and wait for it, so keep a running sum if reading all data takes long.
-    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
-        Ok(None)
-    }
+    fn digest(&mut self) -> Result<Option<u64>, DiskError>;
 
     /// See [`Service::required_version`](crate::Service::required_version).
     fn required_version(_command: &Self::Command) -> u32 {

@@ -17,6 +17,7 @@
 //! Version 2 also adds [`Action::OpenLearner`] and [`Action::Compare`]. From version 3 on, the
 //! removal of a member retires its ID in the tables. From version 4 on, a write with a key is
 //! logged as [`Action::KeyedWrite`], and the key is stored with its command's fingerprint.
+//! Version 4 also adds [`Action::FirstToken`].
 //!
 //! Every log begins at version 1. A leader logs nothing before the entry that puts
 //! [`ENTRY_VERSION_MIN`] in force, so earlier versions apply only to the replay of old entries.
@@ -91,6 +92,9 @@ pub(crate) enum Action {
     KeyedWrite(Write, u64),
     /// Like `WriteIfKnown`, for a `KeyedWrite`.
     KeyedWriteIfKnown(Write, u64),
+    /// In a restored or imported cluster: the `Context::index` of this entry, at least. The leader
+    /// chooses it by its wall clock, before it logs a command.
+    FirstToken(u64),
 }
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -216,6 +220,7 @@ impl Action {
             | Self::Forget(_)
             | Self::Upgrade(_)
             | Self::Reserve(_)
+            | Self::FirstToken(_)
             | Self::EntryVersion(_) => 0,
         }
     }

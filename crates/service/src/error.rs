@@ -78,9 +78,7 @@ pub enum Reason {
         /// The new node.
         node: u32,
     },
-    /// The state of this node differs from that of a majority, and
-    /// [`Config::fence_diverged`](crate::Config::fence_diverged) is set. Another node can serve the
-    /// request.
+    /// The state of this node differs from that of a majority. Another node can serve the request.
     #[error("this node has diverged from the majority")]
     Diverged,
     /// An argument is unusable, or a membership change is unsafe.
@@ -120,6 +118,16 @@ pub enum Failure {
         index: u64,
         /// The decoding error.
         cause: String,
+    },
+    /// The replay of the log has given other results than the node had before: see the
+    /// [guide](crate::docs::upgrades#the-replay-check). The earlier build can start on the same data
+    /// directory.
+    #[error(
+        "this build replays the log up to entry {index} with other results than this node had. Start the earlier build. If `apply` or `Default` has changed, raise `Service::VERSION`, and keep the old behaviour for old entries, by `Context::version`. Otherwise `apply` is not deterministic, or the state was damaged. `Config::accept_replay({index})` accepts the new results"
+    )]
+    Replay {
+        /// The last entry that the node had applied at its last clean stop or comparison.
+        index: u64,
     },
     /// A method of the [`DiskService`](crate::DiskService) has returned an error, or its database
     /// does not belong to the log. The text names the operation and the cause.
@@ -199,6 +207,7 @@ impl Failure {
 pub(crate) enum Halt {
     Version { in_force: u32, supported: u32 },
     Undecodable { index: u64, cause: String },
+    Replay { index: u64 },
     Database(String),
 }
 
@@ -250,6 +259,7 @@ impl From<Halt> for Failure {
         match halt {
             Halt::Version { in_force, supported } => Self::Version { in_force, supported },
             Halt::Undecodable { index, cause } => Self::Undecodable { index, cause },
+            Halt::Replay { index } => Self::Replay { index },
             Halt::Database(text) => Self::Database(text),
         }
     }

@@ -15,7 +15,11 @@
 //! | none, at the leader | forget a removed node |
 //!
 //! `tasks` has the life cycle of a task, `report` the status, `entry_version` the upgrade of this
-//! crate's entries, and `comparison` the detection of diverged replicas.
+//! crate's entries, `comparison` the detection of diverged replicas, and `baseline` the records of
+//! the replay check.
+
+mod baseline;
+pub(crate) use baseline::recover_baseline;
 
 mod changes;
 
@@ -70,6 +74,8 @@ pub(crate) struct Server {
     replica: Inner,
     agreement: Agreement,
     comparisons: Comparisons<Digest>,
+    /// The index of the newest baseline in the log, unless it was revoked.
+    stored_baseline: Option<u64>,
     /// The log records of a restored backup, held until the process starts.
     seed: Option<Seed>,
     /// The outbox of the replica, empty between steps.
@@ -125,10 +131,14 @@ impl Server {
 
     fn step_replica(&mut self, input: Input<Inner>, cx: &mut Cx<'_>) {
         self.note_exposure();
+        if self.machine().tables().awaits_tokens() {
+            self.machine().wall.set(cx.wall() + self.settings.limits.wall_offset);
+        }
         let mut effects = mem::take(&mut self.effects);
         cx.nested_sharing(&mut effects, |cx| self.replica.step(input, cx));
         self.note_exposure();
 
+        let mut has_checkpoint = false;
         for effect in effects.drain() {
             match effect {
                 Effect::Emit { event, after } => {
@@ -152,11 +162,15 @@ impl Server {
                     cx.forward(Effect::Persist { token, record });
                 }
                 Effect::Checkpoint { token, record, keep_from } => {
+                    has_checkpoint = true;
                     cx.forward(Effect::Checkpoint { token, record, keep_from });
                 }
             }
         }
         self.effects = effects;
+        if has_checkpoint {
+            self.renew_baseline(cx);
+        }
     }
 
     fn note_exposure(&mut self) {
@@ -367,7 +381,9 @@ impl Recover for Server {
             preamble.check_database(settings, machine.applied_index())?;
         }
         let first_records = seed.as_ref().map_or(preamble.records, Seed::records);
-        let mut records = first_records.into_iter().chain(records);
+        let mut baseline = None;
+        let records = first_records.into_iter().chain(records);
+        let mut records = records.inspect(|it| recover_baseline(&mut baseline, &it.record));
 
         let raft = settings.raft.clone().allow_membership_changes().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };
@@ -394,8 +410,11 @@ impl Recover for Server {
         let replica = Inner::recover_owned(config, &mut records)?;
         drop(records);
         replica.machine().comparison.borrow_mut().recovered_to = replica.raft().log().last().index;
+        let stored_baseline = baseline.as_ref().map(|baseline| baseline.index);
+        replica.machine().replay.borrow_mut().expect(baseline, settings.limits.accepted_replay);
         Ok(Self {
-            comparisons: comparison::comparisons(&settings.limits),
+            comparisons: comparison::comparisons(settings),
+            stored_baseline,
             seed,
             agreement: Agreement::default(),
             settings: settings.clone(),

@@ -69,8 +69,8 @@ pub trait Service: Default + Serialize + DeserializeOwned + Send + 'static {
     fn on_timer(&mut self, _context: Context) {}
 
     /// Returns a hash of the state, by which [diverged replicas](crate::docs::divergence) are
-    /// detected. With `None` the serde form is hashed, which ignores the order of every collection,
-    /// even that of a `Vec`. The two kinds of digest are never compared with each other.
+    /// detected. With `None` the serde form is hashed, which sees the order of a `Vec`, but not that
+    /// of a map or a set. The two kinds of digest are never compared with each other.
     ///
     /// It must be equal for equal states in all builds of one [`VERSION`](Self::VERSION) that
     /// implement it. All nodes call it at the same entry, and wait for it.
@@ -85,8 +85,9 @@ pub trait Service: Default + Serialize + DeserializeOwned + Send + 'static {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Context {
-    /// The log index. It increases with every command, with gaps, so it can serve as a fencing
-    /// token or a unique ID. Indexes can repeat after a [restore](crate::docs::backup#restoring).
+    /// A number that increases with every command, with gaps, so it can serve as a fencing token or
+    /// a unique ID. It is the log index, until a [restore](crate::docs::backup#fencing-tokens) or an
+    /// import makes it jump ahead.
     pub index: u64,
     /// The log time: how long the cluster has run, by the monotonic clocks of its leaders. It is
     /// not a date. It never decreases and never runs faster than real time, but it can fall behind

@@ -25,7 +25,8 @@ pub struct Status {
     pub term: u64,
     /// The last log index that this node knows to be committed.
     pub commit: u64,
-    /// The last log index that this node has applied.
+    /// The last log index that this node has applied. After a restore or an import,
+    /// [`Context::index`](crate::Context::index) is ahead of it.
     pub applied: u64,
     /// The cluster version in force.
     pub version: u32,

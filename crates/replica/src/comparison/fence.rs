@@ -1,10 +1,10 @@
 //! Fencing of a diverged node: it stops leading, but still votes and replicates.
 //!
-//! | | fenced node | warn-only node |
-//! |---|---|---|
-//! | its leadership | transferred. After [`HANDOVER_MAX`] it drops its followers' responses, and so steps down | transferred whenever another voter can lead |
-//! | votes for it, and `TimeoutNow` | dropped, so it wins no election | accepted |
-//! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but released to voters if no other node has been able to lead for [`WITHHOLDING_MAX`] |
+//! | of a fenced node | fate |
+//! |---|---|
+//! | its leadership | transferred. After [`HANDOVER_MAX`] it drops its followers' responses, and so steps down |
+//! | votes for it, and `TimeoutNow` | dropped, so it wins no election |
+//! | its snapshots | withheld, because they would spread its state. Its log is still served |
 //!
 //! If all voters have diverged, one of them may lead: only a new comparison can clear their
 //! verdicts.
@@ -13,7 +13,7 @@
 //!
 //! # State
 //!
-//! Owns the `withholding` and `handover` of [`Comparisons`], and changes nothing else.
+//! Owns the `has_withheld` and `handover` of [`Comparisons`], and changes nothing else.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -29,28 +29,13 @@ use crate::{Message, successor};
 /// How long a diverged leader tries to transfer its leadership.
 const HANDOVER_MAX: Duration = Duration::from_secs(1);
 
-/// The retry interval for handovers of a warn-only node. Each transfer delays writes.
-const HANDOVER_RETRY_INTERVAL: Duration = Duration::from_secs(2);
-
-/// How long a warn-only node makes the cluster wait for a member with the correct state.
-const WITHHOLDING_MAX: Duration = Duration::from_secs(5);
-
 /// A diverged leader's attempt to transfer its leadership.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Handover {
     /// The term that it led.
     term: Term,
-    /// When a fenced node gives up, and steps down.
+    /// When it gives up, and steps down.
     end: Time,
-}
-
-/// A diverged node's snapshots that a peer has needed.
-#[derive(Debug)]
-pub(super) struct Withholding {
-    /// Since when a warn-only node has waited for another voter that can lead.
-    since: Time,
-    /// The voters that are sent a snapshot anyway.
-    exempt: Vec<NodeId>,
 }
 
 impl<D> Comparisons<D> {
@@ -91,14 +76,10 @@ impl<D> Comparisons<D> {
         cx: &mut Context<'_, P>,
     ) -> bool {
         let withholds = self.diverged_at.is_some()
-            && matches!(message, Message::Raft(message) if message.is_snapshot_chunk())
-            && self
-                .withholding
-                .as_ref()
-                .is_none_or(|withholding| !withholding.exempt.contains(&to));
+            && matches!(message, Message::Raft(message) if message.is_snapshot_chunk());
 
-        if withholds && self.withholding.is_none() {
-            self.withholding = Some(Withholding { since: cx.now(), exempt: Vec::new() });
+        if withholds && !self.has_withheld {
+            self.has_withheld = true;
             let text = format_args!(
                 "node {} needs a snapshot, which this node withholds because it has diverged: start the missing members",
                 to.0
@@ -108,30 +89,10 @@ impl<D> Comparisons<D> {
         withholds
     }
 
-    /// Releases the snapshots of a warn-only node to the other voters, after `WITHHOLDING_MAX`
-    /// without a successor: the cluster may be unable to commit without them. A successor, or
-    /// another leader, ends the release.
-    pub(super) fn review_withholding<C, P: Process>(
-        &mut self,
-        successor: Option<NodeId>,
-        raft: &raft_core::Raft<C>,
-        cx: &mut Context<'_, P>,
-    ) {
+    /// Makes the next withheld snapshot warn again, once another node leads.
+    pub(super) fn review_withholding<C>(&mut self, raft: &raft_core::Raft<C>) {
         if raft.leader().is_some() && !leads(raft) {
-            self.withholding = None;
-        }
-        let Some(Withholding { since, exempt }) = &mut self.withholding else { return };
-
-        if self.fences || successor.is_some() {
-            *since = cx.now();
-            exempt.clear();
-        } else if *since + WITHHOLDING_MAX <= cx.now() && exempt.is_empty() {
-            // Without other voters, `exempt` stays empty. The new wait then spaces the warnings.
-            *exempt = other_voters(raft);
-            *since = cx.now();
-            let text = "no other voter can lead, so this node sends its diverged state to the \
-                        voters that need a snapshot: they may then outvote a correct node";
-            cx.warn(Warning::new("divergence-spreads", text));
+            self.has_withheld = false;
         }
     }
 
@@ -146,22 +107,11 @@ impl<D> Comparisons<D> {
         successor::choose(raft, |node| verdict(node) == Verdict::Diverged, rank)
     }
 
-    /// Whether a diverged node must transfer its leadership now.
-    pub(super) fn begin_handover<C>(
-        &mut self,
-        successor: Option<NodeId>,
-        raft: &raft_core::Raft<C>,
-        now: Time,
-    ) -> bool {
-        // A fenced leader tries once in its term. A warn-only one retries while it has a successor.
-        let is_due = if self.must_not_lead(raft) {
-            leads(raft) && self.handover.is_none_or(|Handover { term, .. }| term != raft.term())
-        } else {
-            successor.is_some()
-                && self
-                    .handover
-                    .is_none_or(|Handover { end, .. }| end + HANDOVER_RETRY_INTERVAL <= now)
-        };
+    /// Whether a diverged node must transfer its leadership now. It tries once in its term.
+    pub(super) fn begin_handover<C>(&mut self, raft: &raft_core::Raft<C>, now: Time) -> bool {
+        let is_due = self.must_not_lead(raft)
+            && leads(raft)
+            && self.handover.is_none_or(|Handover { term, .. }| term != raft.term());
         if is_due {
             self.handover = Some(Handover { term: raft.term(), end: now + HANDOVER_MAX });
         }
@@ -171,7 +121,7 @@ impl<D> Comparisons<D> {
     /// Whether this node is fenced, and another voter may lead instead.
     fn must_not_lead<C>(&self, raft: &raft_core::Raft<C>) -> bool {
         let may_lead = |node| self.table.verdict_of(node) != Verdict::Diverged;
-        self.fences && self.diverged_at.is_some() && other_voters(raft).into_iter().any(may_lead)
+        self.diverged_at.is_some() && other_voters(raft).into_iter().any(may_lead)
     }
 }
 

@@ -22,6 +22,7 @@ use crate::Failure;
 use crate::application::{Build, Kind};
 use crate::entry::Entry;
 use crate::machine::{Location, StateMachine};
+use crate::server::recover_baseline;
 
 const ACCESS_HINT: &str =
     "forced recovery needs write access to the data directory, to copy the database";
@@ -99,6 +100,13 @@ pub(crate) fn recover(
     let mut machine = open()?;
     // Skip the comparisons in the log, which have all finished.
     machine.comparison.get_mut().recovered_to = Index(u64::MAX);
+    if !accepts_divergence {
+        let mut baseline = None;
+        for stored in &records {
+            recover_baseline(&mut baseline, &stored.record);
+        }
+        machine.replay.get_mut().expect(baseline, None);
+    }
 
     let config = match build.kind {
         Kind::Memory { .. } => config,

@@ -1,19 +1,12 @@
 //! The digest of a CBOR document, which is computed as the document is written.
 //!
-//! The digest ignores details that may differ between correct replicas: the order of items in a
+//! It ignores details that may differ between two encodings of one value: the order of items in a
 //! collection, text keys with null values, and NaN bit patterns. Moving an item to another
 //! collection, or a value to another key, still changes it.
-//!
-//! Nodes running different builds compare digests. Any change to the algorithm therefore needs a
-//! new [`DEFINITION`]. The `std` hasher is unsuitable, because its output can change between
-//! compiler versions.
 
 use std::io::{self, ErrorKind, Write};
 
 use ciborium_ll::{Decoder, Header, simple};
-
-/// The version of the digest algorithm.
-pub(crate) const DEFINITION: u32 = 1;
 
 /// The maximum size of a CBOR header: the initial byte and a 64-bit argument.
 const HEADER_BYTES_MAX: usize = 9;
@@ -270,12 +263,5 @@ mod tests {
         digester.write_all(b"\xff").unwrap();
         assert_eq!(digester.finish(), Some(digest(cbor!({ "a" => [1] }))));
         assert!(digester.write_all(b"\x01").is_err());
-    }
-
-    /// Nodes of other releases compute this number.
-    #[test]
-    fn digest_definition_is_stable() {
-        let value = cbor!({ "a" => [1, -2, 0.5, true, null, u128::MAX], 3 => "text" });
-        assert_eq!((DEFINITION, digest(value)), (1, 4_280_547_399_181_151_886));
     }
 }

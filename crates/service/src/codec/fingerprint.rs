@@ -1,12 +1,14 @@
-//! The fingerprint of a command, which tells a retry from another use of its idempotency key.
+//! Hashes of the user's values: the default digest of a state, the fingerprint of a reply, and that
+//! of a command, which tells a retry from another use of its idempotency key.
 //!
-//! It is computed from serde's data model, because CBOR does not distinguish a list from a set, or
-//! a struct from a map.
+//! They are computed from serde's data model, because CBOR does not distinguish a list from a set,
+//! or a struct from a map.
 //!
 //! | value | its order counts | its null entries count |
 //! |---|---|---|
-//! | a tuple, array, slice, `Vec`, `VecDeque` or `LinkedList` | yes | yes |
-//! | any other sequence, which may be a hash set | no | yes |
+//! | a tuple or an array | yes | yes |
+//! | a slice, `Vec`, `VecDeque` or `LinkedList` | yes, except in a reply | yes |
+//! | any other sequence, and a list into which `Serialize` has copied another type: it may be a hash set | no | yes |
 //! | a map | no | yes |
 //! | a struct | no | no: a new build writes one for a new `Option` field |
 //!
@@ -14,11 +16,16 @@
 //! It is stored with the key, and compared with those of later builds: never change the algorithm.
 
 use std::any::type_name;
+use std::cell::RefCell;
 use std::collections::{LinkedList, VecDeque};
 
 use serde::ser::{self, Serialize, Serializer};
 
 use super::digest::mix;
+use super::shape::{Shape, Survey};
+
+/// Identifies the algorithm of [`digest`] between nodes.
+pub(crate) const DIGEST_DEFINITION: u32 = 2;
 
 type Error = serde::de::value::Error;
 type Hashed = Result<u64, Error>;
@@ -27,11 +34,80 @@ type Name = &'static str;
 const NULL: u64 = Kind::Null.seed();
 
 pub(crate) fn fingerprint<T: Serialize>(command: &T) -> Result<u64, String> {
-    hash(command).map_err(|error| error.to_string())
+    Scope::ROOT.hash(command).map_err(|error| error.to_string())
 }
 
-fn hash<T: Serialize + ?Sized>(value: &T) -> Hashed {
-    value.serialize(Hasher)
+/// Ignores the order of lists, because a reply may list the items of a hash map without harm.
+pub(crate) fn reply_fingerprint<T: Serialize>(reply: &T) -> Option<u64> {
+    Scope { has_lists: false, ..Scope::ROOT }.hash(reply).ok()
+}
+
+/// The digest of a state, and its shape. With `only`, it omits the fields that this shape lacks.
+pub(crate) fn digest<T: Serialize>(state: &T, only: Option<&Shape>) -> Option<(u64, Shape)> {
+    let survey = RefCell::new(Survey::new(only));
+    let hash = Scope { survey: Some(&survey), ..Scope::ROOT }.hash(state).ok()?;
+    Some((hash, survey.into_inner().finish()))
+}
+
+/// The surroundings of a value.
+#[derive(Clone, Copy)]
+struct Scope<'a, 'b> {
+    /// Whether the order of a list counts.
+    has_lists: bool,
+    survey: Option<&'a RefCell<Survey<'b>>>,
+    /// The hash of the name of the innermost field or variant around the value.
+    parent: u64,
+}
+
+impl Scope<'_, '_> {
+    const ROOT: Self = Self { has_lists: true, survey: None, parent: 0 };
+
+    fn hash<T: Serialize + ?Sized>(self, value: &T) -> Hashed {
+        let owner = Owner { name: type_name::<T>(), size: size_of_val(value) };
+        value.serialize(Hasher { scope: self, owner })
+    }
+
+    const fn inside(self, parent: u64) -> Self {
+        Self { parent, ..self }
+    }
+
+    /// Records a field of a struct. Returns whether it counts.
+    fn visit(self, name: u64) -> bool {
+        self.survey.is_none_or(|survey| survey.borrow_mut().visit(self.parent, name))
+    }
+}
+
+/// The type whose `Serialize` was called.
+#[derive(Clone, Copy)]
+struct Owner {
+    name: Name,
+    size: usize,
+}
+
+impl Owner {
+    /// Whether the `I` that it passes to `collect_seq` is a list, and not a temporary copy.
+    fn holds_list<I>(self) -> bool {
+        // The paths are not literals, because they may change with the compiler.
+        let lists =
+            [type_name::<Vec<()>>(), type_name::<VecDeque<()>>(), type_name::<LinkedList<()>>()];
+        let Some(list) = type_name::<I>().strip_prefix('&') else { return false };
+        let is_list = |path: &Name| path.strip_suffix("()>").is_some_and(|it| list.starts_with(it));
+        if !lists.iter().any(is_list) && !list.starts_with('[') {
+            return false;
+        }
+
+        // A decoded value owns its items, so a list of references was collected for the occasion.
+        if list.contains('&') {
+            return false;
+        }
+
+        // The owner is the list, a pointer or a cell around it, or a transparent wrapper. A hash
+        // table is larger than a `Vec`.
+        self.name.ends_with(list)
+            || self.size == size_of::<Vec<()>>()
+            || self.name.contains(list)
+            || self.name.contains("serde_json::value::Value")
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -61,44 +137,39 @@ impl Kind {
             pair(hash, u64::from_le_bytes(word))
         })
     }
-
-    /// The kind of the sequence whose `Serialize` passes an `I` to `collect_seq`.
-    fn of_sequence<I>() -> Self {
-        // The paths are not literals, because they may change with the compiler.
-        let lists =
-            [type_name::<&Vec<()>>(), type_name::<&VecDeque<()>>(), type_name::<&LinkedList<()>>()];
-        let name = type_name::<I>();
-        let item = lists.iter().find_map(|list| name.strip_prefix(list.strip_suffix("()>")?));
-
-        // Inside a flattened enum, serde copies every sequence into a `Vec` of a type of its own.
-        let is_list = item.is_some_and(|item| !item.starts_with("serde::"));
-        if is_list || name.starts_with("&[") { Self::List } else { Self::Set }
-    }
 }
 
-const fn pair(first: u64, second: u64) -> u64 {
+/// Combines two hashes, in this order.
+pub(crate) const fn pair(first: u64, second: u64) -> u64 {
     mix(mix(first) ^ second)
 }
 
 /// A serializer whose result is the hash of the value.
-struct Hasher;
+struct Hasher<'a, 'b> {
+    scope: Scope<'a, 'b>,
+    owner: Owner,
+}
 
-struct Collection {
+struct Collection<'a, 'b> {
+    scope: Scope<'a, 'b>,
     kind: Kind,
     hash: u64,
     /// In a map: the hash of the key whose value comes next.
     key: u64,
 }
 
-impl Collection {
-    const fn new(kind: Kind) -> Self {
-        Self { kind, hash: kind.seed(), key: 0 }
+impl<'a, 'b> Hasher<'a, 'b> {
+    const fn open(self, kind: Kind) -> Collection<'a, 'b> {
+        Collection { scope: self.scope, kind, hash: kind.seed(), key: 0 }
     }
 
-    fn of_variant(kind: Kind, variant: Name) -> Self {
-        Self { hash: pair(Kind::Text.hash(variant.as_bytes()), kind.seed()), ..Self::new(kind) }
+    fn open_variant(self, kind: Kind, variant: Name) -> Collection<'a, 'b> {
+        let name = text(variant);
+        Collection { scope: self.scope.inside(name), kind, hash: pair(name, kind.seed()), key: 0 }
     }
+}
 
+impl Collection<'_, '_> {
     fn add(&mut self, item: u64) {
         self.hash = match self.kind {
             Kind::List => pair(self.hash, item),
@@ -106,11 +177,21 @@ impl Collection {
         };
     }
 
-    fn add_entry(&mut self, key: u64, value: u64) {
-        if self.kind != Kind::Struct || value != NULL {
-            self.add(pair(key, value));
+    fn add_entry<T: Serialize + ?Sized>(&mut self, key: u64, value: &T) -> Result<(), Error> {
+        if self.kind == Kind::Map {
+            self.add(pair(key, self.scope.hash(value)?));
+        } else if self.scope.visit(key) {
+            let value = self.scope.inside(key).hash(value)?;
+            if value != NULL {
+                self.add(pair(key, value));
+            }
         }
+        Ok(())
     }
+}
+
+fn text(text: &str) -> u64 {
+    Kind::Text.hash(text.as_bytes())
 }
 
 /// Hashes numbers by their value, whatever their width.
@@ -122,16 +203,16 @@ macro_rules! widened {
     )+};
 }
 
-impl Serializer for Hasher {
+impl<'a, 'b> Serializer for Hasher<'a, 'b> {
     type Ok = u64;
     type Error = Error;
-    type SerializeSeq = Collection;
-    type SerializeTuple = Collection;
-    type SerializeTupleStruct = Collection;
-    type SerializeTupleVariant = Collection;
-    type SerializeMap = Collection;
-    type SerializeStruct = Collection;
-    type SerializeStructVariant = Collection;
+    type SerializeSeq = Collection<'a, 'b>;
+    type SerializeTuple = Collection<'a, 'b>;
+    type SerializeTupleStruct = Collection<'a, 'b>;
+    type SerializeTupleVariant = Collection<'a, 'b>;
+    type SerializeMap = Collection<'a, 'b>;
+    type SerializeStruct = Collection<'a, 'b>;
+    type SerializeStructVariant = Collection<'a, 'b>;
 
     widened!(serialize_i128: serialize_i8(i8), serialize_i16(i16));
     widened!(serialize_i128: serialize_i32(i32), serialize_i64(i64));
@@ -161,8 +242,8 @@ impl Serializer for Hasher {
         self.serialize_str(value.encode_utf8(&mut [0; 4]))
     }
 
-    fn serialize_str(self, text: &str) -> Hashed {
-        Ok(Kind::Text.hash(text.as_bytes()))
+    fn serialize_str(self, value: &str) -> Hashed {
+        Ok(text(value))
     }
 
     fn serialize_bytes(self, bytes: &[u8]) -> Hashed {
@@ -182,42 +263,44 @@ impl Serializer for Hasher {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Hashed {
-        hash(value)
+        self.scope.hash(value)
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Hashed {
-        hash(value)
+        self.scope.hash(value)
     }
 
     fn serialize_unit_variant(self, _: Name, _: u32, variant: Name) -> Hashed {
-        hash(variant)
+        Ok(text(variant))
     }
 
     fn serialize_newtype_variant<T>(self, _: Name, _: u32, variant: Name, value: &T) -> Hashed
     where
         T: Serialize + ?Sized,
     {
-        Ok(pair(hash(variant)?, hash(value)?))
+        let name = text(variant);
+        Ok(pair(name, self.scope.inside(name).hash(value)?))
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Hashed {
-        let mut sequence = Collection::new(Kind::of_sequence::<I>());
+        let is_list = self.scope.has_lists && self.owner.holds_list::<I>();
+        let mut sequence = self.open(if is_list { Kind::List } else { Kind::Set });
         for item in items {
-            sequence.add(hash(&item)?);
+            sequence.add(sequence.scope.hash(&item)?);
         }
         Ok(sequence.hash)
     }
 
-    fn serialize_seq(self, _: Option<usize>) -> Result<Collection, Error> {
-        Ok(Collection::new(Kind::Set))
+    fn serialize_seq(self, _: Option<usize>) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open(Kind::Set))
     }
 
-    fn serialize_tuple(self, _: usize) -> Result<Collection, Error> {
-        Ok(Collection::new(Kind::List))
+    fn serialize_tuple(self, _: usize) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open(Kind::List))
     }
 
-    fn serialize_tuple_struct(self, _: Name, _: usize) -> Result<Collection, Error> {
-        Ok(Collection::new(Kind::List))
+    fn serialize_tuple_struct(self, _: Name, _: usize) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open(Kind::List))
     }
 
     fn serialize_tuple_variant(
@@ -226,17 +309,17 @@ impl Serializer for Hasher {
         _: u32,
         variant: Name,
         _: usize,
-    ) -> Result<Collection, Error> {
-        Ok(Collection::of_variant(Kind::List, variant))
+    ) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open_variant(Kind::List, variant))
     }
 
     /// A struct with a flattened field is serialized as a map of unknown length.
-    fn serialize_map(self, len: Option<usize>) -> Result<Collection, Error> {
-        Ok(Collection::new(if len.is_some() { Kind::Map } else { Kind::Struct }))
+    fn serialize_map(self, len: Option<usize>) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open(if len.is_some() { Kind::Map } else { Kind::Struct }))
     }
 
-    fn serialize_struct(self, _: Name, _: usize) -> Result<Collection, Error> {
-        Ok(Collection::new(Kind::Struct))
+    fn serialize_struct(self, _: Name, _: usize) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open(Kind::Struct))
     }
 
     fn serialize_struct_variant(
@@ -245,8 +328,8 @@ impl Serializer for Hasher {
         _: u32,
         variant: Name,
         _: usize,
-    ) -> Result<Collection, Error> {
-        Ok(Collection::of_variant(Kind::Struct, variant))
+    ) -> Result<Collection<'a, 'b>, Error> {
+        Ok(self.open_variant(Kind::Struct, variant))
     }
 
     fn is_human_readable(&self) -> bool {
@@ -256,12 +339,12 @@ impl Serializer for Hasher {
 
 macro_rules! sequence {
     ($trait:ident: $method:ident) => {
-        impl ser::$trait for Collection {
+        impl ser::$trait for Collection<'_, '_> {
             type Ok = u64;
             type Error = Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, item: &T) -> Result<(), Error> {
-                hash(item).map(|item| self.add(item))
+                self.scope.hash(item).map(|item| self.add(item))
             }
 
             fn end(self) -> Hashed {
@@ -278,7 +361,7 @@ sequence!(SerializeTupleVariant: serialize_field);
 
 macro_rules! fields {
     ($trait:ident) => {
-        impl ser::$trait for Collection {
+        impl ser::$trait for Collection<'_, '_> {
             type Ok = u64;
             type Error = Error;
 
@@ -286,7 +369,11 @@ macro_rules! fields {
             where
                 T: Serialize + ?Sized,
             {
-                self.add_entry(hash(name)?, hash(value)?);
+                self.add_entry(text(name), value)
+            }
+
+            fn skip_field(&mut self, name: Name) -> Result<(), Error> {
+                self.scope.visit(text(name));
                 Ok(())
             }
 
@@ -300,16 +387,16 @@ macro_rules! fields {
 fields!(SerializeStruct);
 fields!(SerializeStructVariant);
 
-impl ser::SerializeMap for Collection {
+impl ser::SerializeMap for Collection<'_, '_> {
     type Ok = u64;
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
-        hash(key).map(|key| self.key = key)
+        self.scope.hash(key).map(|key| self.key = key)
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
-        hash(value).map(|value| self.add_entry(self.key, value))
+        self.add_entry(self.key, value)
     }
 
     fn end(self) -> Hashed {

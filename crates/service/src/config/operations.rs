@@ -36,18 +36,19 @@ impl Config {
 
     /// Sets the interval between [replica comparisons](crate::docs::divergence) while this node is
     /// the leader. The actual interval is at least 100 times the duration of the last comparison.
-    /// Default: 60 s. Zero disables comparisons.
+    /// Default: 60 s. Zero disables comparisons, so that the
+    /// [replay check](crate::docs::upgrades#the-replay-check) ends at the last clean stop.
     pub fn comparison_interval(mut self, interval: Duration) -> Self {
         self.limits.comparison_interval =
             (!interval.is_zero()).then(|| interval.min(COMPARISON_INTERVAL_MAX));
         self
     }
 
-    /// Fences this node while its state [differs](crate::docs::divergence) from that of a majority:
-    /// it rejects reads and writes, is not ready, and does not lead. Set it on all nodes. By
-    /// default a diverged node keeps serving, and leads while no other voter can.
-    pub const fn fence_diverged(mut self) -> Self {
-        self.limits.fences_diverged = true;
+    /// Accepts the state that this build computes from the log, after [`Failure::Replay`] with this
+    /// `index`. **Acknowledged writes may then have other results**: see the
+    /// [guide](crate::docs::upgrades#the-replay-check). The option has no effect on later checks.
+    pub const fn accept_replay(mut self, index: u64) -> Self {
+        self.limits.accepted_replay = Some(index);
         self
     }
 

@@ -4,7 +4,8 @@
 //! A write is never rejected here, because an earlier attempt may have been executed, which only
 //! its session can show. If the key table is full, the write is logged without its command.
 //!
-//! Every call except a barrier waits until the minimum entry version is in force.
+//! Every call except a barrier waits until the minimum entry version is in force. In a restored
+//! or imported cluster, reads and proposals also wait for the first fencing token.
 
 use raft_core::Raft;
 use replica::{ClusterChange, Plan, Rejection};
@@ -50,6 +51,7 @@ pub(super) fn plan(
 ) -> Plan<StateMachine> {
     let is_member = |node: &NodeId| raft.members().is_some_and(|it| it.ids().contains(node));
     match call {
+        Call::Barrier | Call::Propose(_) if tables.awaits_tokens() => Plan::Wait,
         Call::Barrier => Plan::Read,
         _ if !tables.has_minimum_entry_version() => Plan::Wait,
         Call::Supports(node, version) => Plan::Write(Entry::Supports(*node, *version)),

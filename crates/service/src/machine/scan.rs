@@ -1,20 +1,17 @@
 //! The digest of the user's state, for the comparison of replicas.
 //!
-//! An in-memory state is encoded when the comparison entry is applied, and then hashed in a
-//! [`Job`]. A service can supply its own digest instead, as a database does. This crate's tables
-//! are excluded, because they hold replies whose encoding differs between builds.
+//! The state is hashed when the comparison entry is applied. A service can supply its own digest
+//! instead, as a database does. This crate's tables are excluded, because they hold replies whose
+//! encoding differs between builds.
 
 use std::fmt;
-use std::path::Path;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
 use replica::Plan;
 use replica::comparison::{self, Scanned};
 
-use super::spool::{Encoded, Job, Poll};
 use super::{State, StateMachine};
-use crate::application::InMemory;
 use crate::codec::DIGEST_DEFINITION;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
@@ -42,12 +39,12 @@ impl Digest {
     pub(crate) const DEFINITIONS: [(u32, FromHash); 2] =
         [(DIGEST_DEFINITION, Self::standard), (CUSTOM_DEFINITION, Self::custom)];
 
-    /// The digest of an encoded state, or of a database.
+    /// The default digest of a state in memory, or that of a database.
     pub(crate) const fn standard(hash: u64) -> Self {
         Self { definition: DIGEST_DEFINITION, hash }
     }
 
-    const fn custom(hash: u64) -> Self {
+    pub(super) const fn custom(hash: u64) -> Self {
         Self { definition: CUSTOM_DEFINITION, hash }
     }
 }
@@ -58,38 +55,14 @@ impl fmt::Display for Digest {
     }
 }
 
-/// A finished or running digest computation. Its result is `None` if the state has no digest.
-pub(crate) enum Scan {
-    Hashing(Job<Option<u64>>),
-    Known(Option<Digest>),
-}
-
-impl Scan {
-    fn of(state: &dyn InMemory, spool: Option<&Path>) -> Self {
-        if let Some(hash) = state.custom_digest() {
-            return Self::Known(Some(Digest::custom(hash)));
-        }
-        match Encoded::of(state, spool) {
-            Ok(encoded) => Self::Hashing(Job::start(encoded, |encoded| encoded.digest())),
-            // The next snapshot reports the encoding error.
-            Err(_) => Self::Known(None),
-        }
-    }
-}
+/// A digest that is known already, or `None` if the state has none.
+pub(crate) struct Scan(Option<Digest>);
 
 impl comparison::Scan for Scan {
     type Digest = Digest;
 
     fn step(&mut self, elapsed: Duration) -> Option<Scanned<Digest>> {
-        let digest = match self {
-            Self::Known(digest) => *digest,
-            Self::Hashing(job) => match job.poll() {
-                Poll::Pending => return None,
-                Poll::Done(hash) => hash.map(Digest::standard),
-                Poll::Failed => None,
-            },
-        };
-        Some(Scanned::new(digest, elapsed.saturating_mul(COOLDOWN_FACTOR)))
+        Some(Scanned::new(self.0, elapsed.saturating_mul(COOLDOWN_FACTOR)))
     }
 }
 
@@ -114,8 +87,8 @@ impl StateMachine {
 
     /// Begins the digest of the state after the entry `index`, unless the node is catching up.
     pub(super) fn begin_scan(&mut self, index: u64) -> Result<(), Halt> {
-        // A backlog can have thousands of comparisons that finished long ago. Each would encode the
-        // state, and start a thread.
+        // A backlog can have thousands of comparisons that finished long ago. Each would hash the
+        // state.
         let time = self.tables.time();
         let is_scanning = self.comparison.get_mut().scanning().is_some();
         if is_scanning && time.since(self.scan_time) >= BACKLOG_GAP {
@@ -125,11 +98,13 @@ impl StateMachine {
 
         let mut failure = None;
         self.comparison.get_mut().begin(Index(index), || match &mut self.state {
-            State::Memory(state, _) => Scan::of(&**state, self.location.spool().as_deref()),
+            State::Memory(state, _) => {
+                Scan(self.replay.get_mut().record_comparison(index, &**state))
+            }
             State::Disk(store) => {
                 let digest = store.database().and_then(|database| database.digest());
                 let hash = digest.map_err(|error| failure = Some(error)).unwrap_or_default();
-                Scan::Known(hash.map(Digest::standard))
+                Scan(hash.map(Digest::standard))
             }
         });
         failure.map_or(Ok(()), |it| Err(Halt::database(format_args!("compute a digest"), &*it)))

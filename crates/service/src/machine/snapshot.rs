@@ -77,6 +77,7 @@ impl StateMachine {
         };
         *application = state.decode(*load).map_err(undecodable)?;
         self.tables = tables;
+        self.replay.get_mut().on_load(index);
         self.comparison.get_mut().on_load();
         self.revision += 1;
         Ok(())
@@ -90,6 +91,11 @@ impl StateMachine {
 
     /// The next entries of the snapshot, and whether they are the last.
     pub(super) fn next_part(&mut self, is_first: bool) -> (Vec<Entry>, bool) {
+        // An unchecked state must not replace the entries from which the earlier build can rebuild it.
+        if self.replay.get_mut().is_pending() {
+            return (vec![Entry::NoSnapshot], true);
+        }
+
         let parts = match &mut self.outgoing {
             _ if is_first => self.begin_snapshot().map_err(|cause| (self.applied, cause)),
             Some(Outgoing::Verifying { index, job }) => {
@@ -127,6 +133,7 @@ impl StateMachine {
         let Frozen { tables, state, load } = self.freeze()?;
         let job = Job::start(state, move |state| verified(&tables, &state, load));
         self.outgoing = Some(Outgoing::Verifying { index: self.applied, job });
+        self.replay.get_mut().on_snapshot(self.applied);
         Ok(())
     }
 

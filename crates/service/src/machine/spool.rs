@@ -1,5 +1,4 @@
-//! Spooling of an encoded state, which is written on the node's thread and decoded or hashed on
-//! another.
+//! Spooling of an encoded state, which is written on the node's thread and decoded on another.
 //!
 //! A large state is encoded into an unlinked file. So a node never holds a new encoding in
 //! memory beside the decoded copy that verifies it. If the disk has no room, memory is used.
@@ -23,7 +22,7 @@ const SMALL_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct Encoded {
     storage: Storage,
     len: usize,
-    /// Whether it is decoded or hashed on a separate thread.
+    /// Whether it is decoded on a separate thread.
     is_large: bool,
 }
 
@@ -74,7 +73,7 @@ impl Encoded {
     }
 
     /// Returns the digest, or `None` if the temporary file cannot be read.
-    pub(crate) fn digest(&self) -> Option<u64> {
+    fn digest(&self) -> Option<u64> {
         let mut digester = Digester::default();
         io::copy(&mut self.reader().ok()?, &mut digester).ok()?;
         digester.finish()

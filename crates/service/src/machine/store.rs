@@ -146,7 +146,8 @@ impl Store {
 
         let (tables, position) = match stored {
             Some((mut tables, position)) if applied > 0 && (has_log || imports) => {
-                if imports && tables.clear_retired() {
+                if imports {
+                    tables.import();
                     database.commit(&tables.commit(position, true)?)?;
                 }
                 (tables, position)
@@ -166,6 +167,7 @@ impl Store {
             _ => {
                 let mut tables = Tables::default();
                 let position = Position { term: Term(1), index: Index(applied.max(1)) };
+                tables.import();
                 tables.mark_all();
                 database.commit(&tables.commit(position, true)?)?;
                 (tables, position)

@@ -23,6 +23,8 @@
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
 //! - From entry version 2 on, no row above depends on the size of a reply.
+//! - `Context::index` rises with every entry. A new cluster from an old state applies no command and
+//!   no timer before a `FirstToken` has raised it.
 //! - An ID is reserved for one node until the node is removed, and *retired* from then on. An ID
 //!   that was reserved before entry version 3 stays reserved.
 
@@ -34,6 +36,7 @@ use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
 
 use super::keys::{FirstUse, Keys};
+use crate::Context;
 use crate::entry::{
     ENTRY_VERSION_FIRST, ENTRY_VERSION_MIN, Key, LEADER_ADMITS_KEYS, Open, Outcome, RETIRES_IDS,
     Write,
@@ -63,6 +66,8 @@ pub(crate) struct Tables {
     learners: BTreeSet<NodeId>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     retired: BTreeSet<NodeId>,
+    #[serde(default, skip_serializing_if = "Tokens::is_initial")]
+    tokens: Tokens,
     #[serde(skip)]
     changes: Changes,
 }
@@ -77,6 +82,22 @@ struct Session {
     ended_below: u64,
     /// The write outcomes by sequence number, starting at `ended_below`.
     outcomes: BTreeMap<u64, Outcome>,
+}
+
+/// The relation of the fencing tokens, which are `Context::index`, to the log index.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Tokens {
+    /// How far a token is ahead of its log index.
+    offset: u64,
+    /// Whether the state comes from another cluster, which may have issued later tokens.
+    is_outdated: bool,
+}
+
+impl Tokens {
+    fn is_initial(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// The leader's decision on whether the key table has room for a write, as recorded in its entry.
@@ -99,6 +120,7 @@ impl Default for Tables {
             entry_version: ENTRY_VERSION_FIRST,
             learners: BTreeSet::new(),
             retired: BTreeSet::new(),
+            tokens: Tokens::default(),
             changes: Changes::default(),
         }
     }
@@ -113,6 +135,7 @@ impl Tables {
             learners: BTreeSet::new(),
             reserved: 0,
             retired: BTreeSet::new(),
+            tokens: Tokens { is_outdated: true, ..self.tokens },
             ..self
         }
     }
@@ -234,9 +257,19 @@ impl Tables {
         }
     }
 
-    /// Clears the retired IDs that an imported database inherited. Returns whether there were any.
-    pub(super) fn clear_retired(&mut self) -> bool {
-        !std::mem::take(&mut self.retired).is_empty()
+    /// Prepares the tables of an imported database for a new cluster.
+    pub(super) fn import(&mut self) {
+        self.retired.clear();
+        self.tokens.is_outdated = true;
+    }
+
+    /// Raises the token of the entry `index` to `first`, once in a new cluster.
+    pub(super) fn begin_tokens(&mut self, index: u64, first: u64) -> Outcome {
+        if self.tokens.is_outdated {
+            let offset = self.tokens.offset.max(first.saturating_sub(index));
+            self.tokens = Tokens { offset, is_outdated: false };
+        }
+        Outcome::Done
     }
 
     /// Puts a version in force, unless a node was rolled back after the leader proposed it.
@@ -265,6 +298,17 @@ impl Tables {
     /// Whether no node has reported an older version at its last start.
     pub(crate) fn is_supported(&self, version: u32) -> bool {
         self.sessions.values().all(|session| session.version >= version)
+    }
+
+    /// The context of the entry `index`, which the tables have reached.
+    pub(crate) fn context(&self, index: u64) -> Context {
+        let index = index.saturating_add(self.tokens.offset);
+        Context { index, time: self.time.since(Time::ZERO), version: self.version }
+    }
+
+    /// Whether the leader has yet to log a `FirstToken`.
+    pub(crate) const fn awaits_tokens(&self) -> bool {
+        self.tokens.is_outdated
     }
 
     pub(crate) const fn time(&self) -> Time {

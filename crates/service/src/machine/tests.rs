@@ -2,6 +2,8 @@
 
 mod export;
 mod release;
+mod replay;
+mod tokens;
 mod variants;
 
 use serde::{Deserialize, Serialize};

@@ -77,7 +77,7 @@ impl<S: Replicated> Node<S> {
     /// # Errors
     ///
     /// The directory is in use, empty or damaged, its node has diverged, this build cannot apply its
-    /// log, or the writer fails.
+    /// log or replays it with [other results](crate::Failure::Replay), or the writer fails.
     pub fn force_recovery(
         directory: impl AsRef<Path>,
         mut writer: impl Write,
@@ -86,7 +86,8 @@ impl<S: Replicated> Node<S> {
     }
 
     /// Like [`force_recovery`](Self::force_recovery), but accepts a node that has
-    /// [diverged](crate::docs::divergence), whose state may be wrong.
+    /// [diverged](crate::docs::divergence), whose state may be wrong. It also skips the
+    /// [replay check](crate::docs::upgrades#the-replay-check).
     ///
     /// # Errors
     ///

@@ -1,7 +1,9 @@
-//! `tracing` events. Without the feature, these functions do nothing.
+//! The log of a node: `tracing` events. Without the feature or a subscriber, only warnings and
+//! failures are logged, to standard error.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::io::{self, Write as _};
 
 use crate::{Failure, Status};
 
@@ -98,6 +100,7 @@ impl Link {
 
 pub(super) fn warning(node: u32, kind: &str, warning: &dyn Display) {
     let detail = warning.to_string();
+    print_if_unhandled(format_args!("warning: node {node}: {kind}: {detail}"));
     if kind == "segment-missing" {
         event!(error, "warning", node = node, kind = kind, detail = detail);
     } else {
@@ -108,8 +111,20 @@ pub(super) fn warning(node: u32, kind: &str, warning: &dyn Display) {
 pub(super) fn stopped(node: u32, result: &Result<(), Failure>) {
     match result {
         Ok(()) => event!(info, "node stopped", node = node),
-        Err(failure) => event!(error, "node failed", node = node, error = failure.to_string()),
+        Err(failure) => {
+            print_if_unhandled(format_args!("error: node {node} has stopped: {failure}"));
+            event!(error, "node failed", node = node, error = failure.to_string());
+        }
     }
+}
+
+fn print_if_unhandled(line: impl Display) {
+    #[cfg(feature = "tracing")]
+    if !tracing::dispatcher::get_default(|it| it.is::<tracing::subscriber::NoSubscriber>()) {
+        return;
+    }
+    // Unlike `eprintln!`, this does not panic if standard error is closed.
+    let _ = io::stderr().write_all(format!("{line}\n").as_bytes());
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ impl<S: Replicated> Node<S> {
         self.query_with_context(Operation::Read, query).await
     }
 
-    /// Like [`read_stale`](Self::read_stale), once this node has applied the entry `index`. The
+    /// Like [`read_stale`](Self::read_stale), once this node has reached `index`. The
     /// query gets the position of the state, as in [`read_with_context`](Self::read_with_context).
     ///
     /// To read your own write at any node, return [`Context::index`] in its reply, and pass that.

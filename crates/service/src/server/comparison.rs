@@ -1,7 +1,7 @@
 //! Detection of diverged replicas: this crate's side of [`replica::comparison`].
 //!
 //! An [`Action::Compare`] log entry starts a comparison. Nodes exchange the results as
-//! [`Call::Digests`] in *notes* (out-of-band messages). A diverged node may be *fenced*:
+//! [`Call::Digests`] in *notes* (out-of-band messages). A diverged node is *fenced*:
 //!
 //! | request | at a fenced node, in addition to the fencing of Raft |
 //! |---|---|
@@ -17,15 +17,20 @@ use replica::comparison::{Comparison, Comparisons};
 use replica::{Forward, Message, MessageOf};
 use transport::{Input, NodeId, Warning};
 
-use super::{Cx, Limits, Operation, Server, tasks};
+use super::{Cx, Operation, Server, Settings, tasks};
+use crate::application::Kind;
 use crate::entry::{Action, Call, Digests};
 use crate::machine::{Digest, StateMachine};
 use crate::{Reason, Verdict};
 
-pub(super) fn comparisons(limits: &Limits) -> Comparisons<Digest> {
-    let comparisons =
-        Comparisons::new(limits.comparison_interval).with_definition(|it: Digest| it.definition);
-    if limits.fences_diverged { comparisons } else { comparisons.only_warn() }
+pub(super) fn comparisons(settings: &Settings) -> Comparisons<Digest> {
+    let interval = settings.limits.comparison_interval;
+    let comparisons = Comparisons::new(interval).with_definition(|it: Digest| it.definition);
+    match settings.build.kind {
+        // Each comparison renews the baseline of the replay check.
+        Kind::Memory { .. } => comparisons.even_alone(),
+        Kind::Disk(_) => comparisons,
+    }
 }
 
 impl Server {
@@ -102,6 +107,7 @@ impl Server {
     fn run_comparisons(&mut self, cx: &mut Cx<'_>) {
         let progress = &self.replica.machine().comparison;
         let actions = self.comparisons.advance(&mut progress.borrow_mut(), self.replica.raft(), cx);
+        self.update_baseline(cx);
         self.replica.store_divergence(self.comparisons.diverged_at(), cx);
         for peer in actions.send_to {
             self.send_digests(peer, cx);

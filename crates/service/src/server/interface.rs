@@ -43,7 +43,10 @@ pub(crate) struct Limits {
     pub(crate) raises_version_on_request: bool,
     /// The time between replica comparisons, or `None` to disable them.
     pub(crate) comparison_interval: Option<Duration>,
-    pub(crate) fences_diverged: bool,
+    /// The log index of a baseline that the replay need not reproduce.
+    pub(crate) accepted_replay: Option<u64>,
+    /// Added to the wall clock by a simulation, whose dates precede the floor of the fencing tokens.
+    pub(crate) wall_offset: Duration,
 }
 
 impl Default for Limits {
@@ -58,7 +61,8 @@ impl Default for Limits {
             stays_learner: false,
             raises_version_on_request: false,
             comparison_interval: Some(Duration::from_secs(60)),
-            fences_diverged: false,
+            accepted_replay: None,
+            wall_offset: Duration::ZERO,
         }
     }
 }
@@ -79,7 +83,7 @@ pub(crate) enum Operation {
     },
     Read(Query),
     ReadStale(Query),
-    /// A stale read that waits until the given log index is applied.
+    /// A stale read that waits until the state has reached the given `Context::index`.
     ReadStaleAfter(u64, Query),
     Add(NodeId, String),
     Remove(NodeId),
@@ -89,6 +93,8 @@ pub(crate) enum Operation {
     RaiseVersion,
     /// Transfers the leadership to another node, for example before a shutdown.
     StepDown,
+    /// Stores a baseline for the replay check, as the last request before a stop.
+    StoreBaseline,
 }
 
 impl Operation {

@@ -1,4 +1,5 @@
-//! Stale reads that wait until this node has applied an entry. They contact no other node.
+//! Stale reads that wait until this node has applied an entry, or has checked its replay. They
+//! contact no other node.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use crate::Reason;
 
 #[derive(Default)]
 pub(super) struct StaleReads {
-    /// The pending queries and their deadlines, keyed by the log index that they wait for.
+    /// The pending queries and their deadlines, keyed by the `Context::index` that they wait for.
     waiting: BTreeMap<(u64, RequestId), (Query, Time)>,
     /// A lower bound on the deadlines. It is in the past while reads are left over from a long
     /// step.
@@ -40,7 +41,8 @@ impl Server {
         }
 
         while let Some(first) = reads.waiting.first_entry()
-            && first.key().0 <= machine.applied_index()
+            && first.key().0 <= machine.context().index
+            && !machine.is_unchecked()
         {
             let ((_, id), (query, _)) = first.remove_entry();
             cx.emit_early(Event::Ended(id, Ok(query.0(machine))));

@@ -107,6 +107,10 @@ impl Server {
     pub(super) fn on_request(&mut self, request: Request, cx: &mut Cx<'_>) {
         let Request { id, operation } = request;
         let calls = match operation {
+            Operation::ReadStale(query) if self.machine().is_unchecked() => {
+                let deadline = cx.now() + self.settings.limits.timeout;
+                return self.stale_reads.insert(id, 0, query, deadline);
+            }
             Operation::ReadStale(query) => {
                 return cx.emit_early(Event::Ended(id, Ok(query.0(self.machine()))));
             }
@@ -117,6 +121,10 @@ impl Server {
             Operation::StepDown => {
                 self.replica.hand_over();
                 return self.handovers.push(id);
+            }
+            Operation::StoreBaseline => {
+                self.store_final_baseline(cx);
+                return cx.emit_early(Event::Ended(id, Ok(Bytes::default())));
             }
             _ if !self.replica.is_member() => Err(Reason::NotMember),
             Operation::Write { command, required_version, key } => {

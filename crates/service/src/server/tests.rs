@@ -4,6 +4,7 @@ mod comparison;
 mod controls;
 mod entry_version;
 mod load;
+mod replay;
 mod slow_links;
 mod snapshots;
 

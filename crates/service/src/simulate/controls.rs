@@ -44,7 +44,7 @@ impl Controls {
                 self.read = Some(id);
                 let index = self.applied;
                 let check = move |machine: &StateMachine| {
-                    let applied = machine.applied_index();
+                    let applied = machine.context().index;
                     if applied >= index {
                         return Bytes::default();
                     }

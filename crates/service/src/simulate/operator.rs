@@ -258,8 +258,10 @@ impl<'a> Operator<'a> {
                 cx.violate(Violation::new(rule, format!("{node} stops: {cause}")));
             }
             halt => {
+                let rule =
+                    if matches!(halt, Halt::Replay { .. }) { "divergence" } else { "upgrade" };
                 let detail = format!("{node} stops: {}", Failure::from(halt));
-                cx.violate(Violation::new("upgrade", detail));
+                cx.violate(Violation::new(rule, detail));
             }
         }
     }

@@ -53,6 +53,11 @@ const TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(300);
 
+/// Moves the simulator's date past the start of the fencing tokens' floor, so that a restore raises
+/// them. Each node would choose another first token.
+const WALL_OFFSET: Duration = Duration::from_secs(2 * 365 * 86_400);
+const CLOCK_SKEW: Duration = Duration::from_secs(3_600);
+
 /// The random stream ID for the scenario. The simulator itself uses the lowest stream IDs.
 const STREAM: u64 = 100;
 
@@ -157,7 +162,6 @@ impl<'a> Scenario<'a> {
         let compares = profile == Profile::Load || seed % 5 != 4;
         if profile != Profile::Load && (seed % 3 == 1 || !compares) {
             limits.comparison_interval = Some(COMPARISON_INTERVAL);
-            limits.fences_diverged = has_retries;
         }
 
         Self {
@@ -253,6 +257,7 @@ impl<'a> Scenario<'a> {
         let limits = Limits {
             stays_learner: self.has_learner() && node == self.spare,
             raises_version_on_request: self.uses_controls && self.previous.is_some(),
+            wall_offset: WALL_OFFSET + CLOCK_SKEW * node.0,
             ..self.limits
         };
         let (address, location) = (address(node), self.location(node));

@@ -132,6 +132,8 @@ struct Parts<S, R> {
     time: transport::Time,
     version: u32,
     entry_version: u32,
+    /// How far `Context::index` is ahead of the log index.
+    token_offset: u64,
     retired: Vec<transport::NodeId>,
     /// The idempotency keys, by expiry.
     keys: Vec<(transport::Time, transport::Bytes)>,
@@ -164,6 +166,7 @@ impl<S: Simulated> View<S> {
                 time: tables.time(),
                 version: tables.version(),
                 entry_version: tables.entry_version(),
+                token_offset: tables.context(0).index,
                 retired: tables.retired().iter().copied().collect(),
                 keys: tables.keys().cloned().collect(),
             })
@@ -229,7 +232,16 @@ impl<S: Simulated> Debug for View<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.viewed {
             None => f.write_str("Failed"),
-            Some(Ok(Parts { counted, replies, time, version, entry_version, retired, keys })) => f
+            Some(Ok(Parts {
+                counted,
+                replies,
+                time,
+                version,
+                entry_version,
+                token_offset,
+                retired,
+                keys,
+            })) => f
                 .debug_struct("Replica")
                 .field("state", &counted.state)
                 .field("recent_replies", replies)
@@ -238,6 +250,7 @@ impl<S: Simulated> Debug for View<S> {
                 .field("time", &format_args!("{time}"))
                 .field("version", version)
                 .field("entry_version", entry_version)
+                .field("token_offset", token_offset)
                 .field("retired", retired)
                 .field("keys", keys)
                 .finish(),

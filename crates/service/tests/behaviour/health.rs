@@ -1,6 +1,7 @@
 //! Hung and diverged nodes, on real sockets and data directories.
 
 use std::cell::Cell;
+use std::collections::{HashMap, HashSet};
 use std::sync::mpsc;
 use std::time::Duration;
 use std::{io, thread};
@@ -54,12 +55,14 @@ fn diverged_node_rejects_backups_across_restarts() {
 
     let error = nodes[2].backup_blocking(io::sink()).unwrap_err();
     assert!(error.to_string().ends_with("take the backup at node 0 or node 1"), "{error}");
+    assert!(!nodes[2].status().is_ready);
+    assert_eq!(nodes[2].read_blocking(|_| ()), Err(Error::NotExecuted(Reason::Diverged)));
     for _ in 0..30 {
-        nodes[2].write_blocking(0).unwrap();
+        nodes[0].write_blocking(0).unwrap();
     }
     drop(nodes);
 
-    let alone = start(config(2).fence_diverged());
+    let alone = start(config(2));
     assert!(matches!(alone.backup_blocking(io::sink()), Err(BackupError::Diverged { .. })));
     assert_eq!(alone.read_stale_blocking(|_| ()), Err(Error::NotExecuted(Reason::Diverged)));
     drop(alone);
@@ -69,4 +72,52 @@ fn diverged_node_rejects_backups_across_restarts() {
     assert_eq!(rejected, Err(BackupError::DivergedDirectory));
     assert!(Node::<Sum>::force_recovery_even_if_diverged(&diverged, io::sink()).is_ok());
     assert!(Node::<Sum>::force_recovery(healthy, io::sink()).is_ok());
+}
+
+/// A command books a customer, or with `None` assigns the seats in hash order.
+#[derive(Default, Deserialize, Serialize)]
+struct Hall {
+    waiting: HashSet<u32>,
+    prices: HashMap<u32, u32>,
+    seats: Vec<u32>,
+}
+
+impl Service for Hall {
+    type Command = Option<u32>;
+    type Reply = u64;
+
+    fn apply(&mut self, customer: Option<u32>, context: Context) -> u64 {
+        match customer {
+            Some(customer) => {
+                self.waiting.insert(customer);
+                self.prices.insert(customer, 20);
+            }
+            None => self.seats.extend(self.waiting.drain()),
+        }
+        context.index
+    }
+}
+
+#[test]
+fn default_digest_sees_order_of_vec_but_not_of_hash_table() {
+    let cluster = Cluster::new(3);
+    let config = |id| cluster.config(id).comparison_interval(Duration::from_millis(100));
+    let nodes =
+        [0, 1, 2].map(|id| Node::<Hall>::start(config(id).snapshot_entries(1_000)).unwrap());
+    let verdicts_after = |index| {
+        wait("a comparison", || nodes.iter().all(|node| node.status().compared > index));
+        nodes.each_ref().map(|node| node.status().verdict)
+    };
+
+    let booked = (0..20).map(|customer| nodes[0].write_blocking(Some(customer)).unwrap()).max();
+    assert_eq!(verdicts_after(booked.unwrap()), [Verdict::Agrees; 3]);
+    assert_eq!(verdicts_after(nodes[0].write_blocking(None).unwrap()), [Verdict::Differs; 3]);
+
+    // The way out is the backup of one node.
+    let path = cluster.data.path().join("backup");
+    nodes[1].backup_blocking(std::fs::File::create(&path).unwrap()).unwrap();
+    let seats = |node: &Node<Hall>| node.read_blocking(|hall| hall.seats.clone()).unwrap();
+    let new = Cluster::new(2);
+    let restored = [0, 1].map(|id| Node::start(new.config(id).restore(&path)).unwrap());
+    assert!(restored.iter().all(|node| seats(node) == seats(&nodes[1])));
 }

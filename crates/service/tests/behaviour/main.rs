@@ -16,9 +16,11 @@ mod large;
 mod lost_files;
 mod monitoring;
 mod nodes;
+mod replay;
 #[cfg(unix)]
 mod rewrites;
 mod secrets;
 #[cfg(feature = "simulate")]
 mod simulation;
 mod stored;
+mod tokens;

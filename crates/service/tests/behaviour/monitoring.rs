@@ -1,6 +1,7 @@
 //! The names that alert rules depend on: metrics, their labels, and warning kinds.
 
 use std::collections::BTreeSet;
+use std::process::Command;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -65,4 +66,14 @@ fn timer_that_stays_due_raises_warning() {
     node.write_blocking(()).unwrap();
 
     wait("the warning", || node.status().warnings.iter().any(|it| it.kind == "timer-stuck"));
+}
+
+#[test]
+fn warning_without_subscriber_is_printed_once() {
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", "monitoring::timer_that_stays_due_raises_warning"])
+        .output()
+        .unwrap();
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(text.matches("`next_timer` is still due").count(), 1, "{text}");
 }

@@ -78,6 +78,46 @@ fn hash_order_is_ignored() {
 }
 
 #[test]
+fn hash_set_that_serializes_as_list_is_unordered() {
+    #[derive(Clone, Serialize)]
+    #[serde(into = "Vec<u8>")]
+    struct Converted(HashSet<u8>);
+
+    impl From<Converted> for Vec<u8> {
+        fn from(set: Converted) -> Self {
+            set.0.into_iter().collect()
+        }
+    }
+
+    struct Borrowed(HashSet<u8>);
+
+    impl Serialize for Borrowed {
+        fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            serializer.serialize_newtype_struct("Borrowed", &Vec::from_iter(&self.0))
+        }
+    }
+
+    let set = || (0..50).collect();
+    let value = || (Converted(set()), vec![Box::new(Converted(set()))], Borrowed(set()));
+    assert_eq!(of(&value()), of(&value()));
+}
+
+#[test]
+fn wrapped_list_keeps_its_order() {
+    #[derive(Serialize)]
+    #[serde(transparent)]
+    struct Transparent(Vec<u8>);
+    #[derive(Serialize)]
+    struct Newtype(Vec<u8>);
+
+    let list = || vec![1_u8, 2];
+    let wrapped =
+        [of(&Transparent(list())), of(&Newtype(list())), of(&Box::new(list())), of(&Some(list()))];
+    assert_eq!(wrapped, [of(&list()); 4]);
+    assert_ne!(of(&HashMap::from([(0, list())])), of(&HashMap::from([(0, vec![2, 1])])));
+}
+
+#[test]
 fn new_optional_fields_and_reordering_are_ignored() {
     #[derive(Serialize)]
     enum Later {
@@ -114,4 +154,16 @@ fn fingerprint_is_stable() {
     ];
     let others = json!({ "nine bytes": [-2, 0.5, true, null] });
     assert_eq!(of(&(commands, others, transport::Bytes::from("a"))), 2_277_486_017_148_988_372);
+}
+
+/// Nodes of other releases compute this number, and logs hold it.
+#[test]
+fn digest_is_stable() {
+    let state = (vec![Command::Pay { from: 1, to: 2 }, Command::Open], BTreeSet::from(["a"]));
+    let (hash, shape) = digest(&state, None).unwrap();
+    let hashes = (hash, of(&shape), reply_fingerprint(&state).unwrap());
+    assert_eq!(
+        (DIGEST_DEFINITION, hashes),
+        (2, (13_795_832_234_634_377_887, 652_462_592_216_496_329, 12_672_978_445_567_613_624))
+    );
 }

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::{Bytes, NodeId, Time};
 
-use super::{FirstUse, Keys, Session, Tables};
+use super::{FirstUse, Keys, Session, Tables, Tokens};
 use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::Outcome;
 use crate::{Commit, MetadataRow};
@@ -48,6 +48,8 @@ struct Head {
     learners: BTreeSet<NodeId>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     retired: BTreeSet<NodeId>,
+    #[serde(default, skip_serializing_if = "Tokens::is_initial")]
+    tokens: Tokens,
 }
 
 /// The value of a `Key` row.
@@ -98,6 +100,7 @@ impl Tables {
             entry_version,
             learners,
             retired,
+            tokens,
         } = decode(&head.1)?;
 
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
@@ -114,6 +117,7 @@ impl Tables {
             entry_version,
             learners,
             retired,
+            tokens,
             changes,
         };
 
@@ -187,6 +191,7 @@ impl Tables {
                     entry_version: self.entry_version,
                     learners: self.learners.clone(),
                     retired: self.retired.clone(),
+                    tokens: self.tokens,
                 })
             }
             Row::InUse => return None,

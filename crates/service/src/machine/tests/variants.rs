@@ -11,7 +11,7 @@ fn variants_keep_their_indexes() {
     assert_variants::<Entry>("Stamped Supports Tables State PartEnd");
     assert_variants::<Action>(
         "Write Tick Open Address Forget Upgrade Reserve EntryVersion WriteIfKnown OpenLearner
-         Compare KeyedWrite KeyedWriteIfKnown",
+         Compare KeyedWrite KeyedWriteIfKnown FirstToken",
     );
     assert_variants::<Call>(
         "Propose Supports Barrier AddLearner Promote Remove StepDown Join Transfer Digests
@@ -27,7 +27,8 @@ fn variants_keep_their_indexes() {
 #[test]
 fn later_variants_keep_their_fields() {
     let digests = Digests { definition: 1, version: 2, rows: vec!["a".into()] };
-    let calls: [(Call, &[u8]); 5] = [
+    let calls: [(Call, &[u8]); 6] = [
+        (Call::Propose(Action::FirstToken(5)), &[0, 13, 5]),
         (Call::Propose(Action::Reserve(5)), &[0, 6, 5]),
         (Call::Join { node: NodeId(3), replaces: Some(NodeId(2)) }, &[7, 3, 1, 2]),
         (Call::Transfer(NodeId(3)), &[8, 3]),

@@ -7,7 +7,7 @@ use crate::Verdict::{self, Agrees, Diverged, Unknown};
 
 /// The counter [`Old`], which counts each command twice.
 #[derive(Default, Deserialize, Serialize)]
-struct Twice<const VERSION: u32>(u64);
+pub(super) struct Twice<const VERSION: u32>(u64);
 
 impl<const VERSION: u32> Service for Twice<VERSION> {
     const VERSION: u32 = VERSION;
@@ -21,11 +21,10 @@ impl<const VERSION: u32> Service for Twice<VERSION> {
 }
 
 /// Node `wrong` runs `S`, and the others the correct counter.
-fn with_one<S: Service>(wrong: NodeId, fences: bool) -> impl Fn(NodeId) -> Settings {
+fn with_one<S: Service>(wrong: NodeId) -> impl Fn(NodeId) -> Settings {
     move |id| {
         let mut settings = if id == wrong { settings::<S>(id) } else { settings::<Old>(id) };
         settings.limits.comparison_interval = Some(2 * SECOND);
-        settings.limits.fences_diverged = fences;
         settings
     }
 }
@@ -50,37 +49,39 @@ impl Test {
 }
 
 #[test]
-fn unfenced_diverged_node_is_reported_but_serves() {
-    let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], false));
-    for node in IDS {
-        assert_eq!(test.verdicts(node), [Diverged, Agrees, Agrees]);
-    }
-    let status = test.status(IDS[0]);
-    assert_eq!((status.verdict, status.is_ready), (Diverged, true));
-    assert!(status.leader > Some(1), "the diverged leader has transferred leadership");
-    assert_eq!(test.call(IDS[0], increment(false)), Ok(2));
-    assert!(test.call(IDS[1], Operation::Transfer(IDS[0])).is_err());
-}
-
-#[test]
 fn fenced_leader_hands_over_and_recovers() {
-    let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], true));
+    let mut test = Test::compared(with_one::<Twice<1>>(IDS[0]));
     let status = test.status(IDS[0]);
     assert!(!status.is_ready && status.leader > Some(1), "{status:?}");
+    assert_eq!(IDS.map(|node| test.verdicts(node)), [[Diverged, Agrees, Agrees]; 3]);
+    assert!(test.call(IDS[1], Operation::Transfer(IDS[0])).is_err());
     for operation in [increment(false), Operation::Read(count()), Operation::ReadStale(count())] {
         assert_eq!(test.call(IDS[0], operation), Err(Error::NotExecuted(Reason::Diverged)));
     }
     assert_eq!(test.call(IDS[1], increment(false)), Ok(2));
 
-    test.restart_with(with_one::<Old>(IDS[0], true)(IDS[0]));
+    test.restart_with(with_one::<Old>(IDS[0])(IDS[0]));
     test.run(3 * SECOND);
     assert_eq!(test.verdicts(IDS[1]), [Agrees; 3]);
     assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(2));
 }
 
 #[test]
+fn node_that_differs_without_majority_restarts_for_repair() {
+    let mut test = Test::led_by_first(with_one::<Twice<1>>(IDS[1]));
+    test.cluster.crash(IDS[2], usize::MAX).unwrap();
+    test.call(IDS[0], increment(false)).unwrap();
+    test.run(5 * SECOND);
+    assert_eq!(test.status(IDS[1]).verdict, Verdict::Differs);
+
+    test.call(IDS[1], Operation::StoreBaseline).unwrap();
+    test.restart::<Old>(IDS[1]);
+    assert_eq!(test.call(IDS[1], Operation::Read(count())), Ok(1));
+}
+
+#[test]
 fn fenced_leader_holds_forwarded_writes() {
-    let mut test = Test::led_by_first(with_one::<Twice<1>>(IDS[0], true));
+    let mut test = Test::led_by_first(with_one::<Twice<1>>(IDS[0]));
     test.call(IDS[0], increment(false)).unwrap();
     test.cluster.run_until(|it| it.running(IDS[0]).unwrap().comparisons.is_fenced()).unwrap();
     let leader = test.cluster.running(IDS[0]).unwrap();
@@ -102,14 +103,14 @@ fn fenced_leader_holds_forwarded_writes() {
 
 #[test]
 fn builds_of_different_versions_are_not_compared() {
-    let test = Test::compared(with_one::<Twice<2>>(IDS[2], true));
+    let test = Test::compared(with_one::<Twice<2>>(IDS[2]));
     assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Unknown]);
     assert_eq!(test.verdicts(IDS[2]), [Unknown; 3]);
 }
 
 #[test]
 fn slow_comparison_delays_next_one() {
-    let mut test = Test::led_by_first(with_one::<Old>(IDS[0], false));
+    let mut test = Test::led_by_first(with_one::<Old>(IDS[0]));
     test.cluster.run_until(|it| it.running(IDS[0]).unwrap().is_scanning()).unwrap();
     test.cluster.advance(SECOND / 10);
     test.run(SECOND);
@@ -142,22 +143,22 @@ impl<const ERROR: u64> Service for Hashed<ERROR> {
 
 #[test]
 fn custom_digests_are_compared_only_with_each_other() {
-    let mut test = Test::compared(with_one::<Hashed<1>>(IDS[2], true));
+    let mut test = Test::compared(with_one::<Hashed<1>>(IDS[2]));
     for node in IDS {
         assert_eq!(test.verdicts(node), [Agrees, Agrees, Unknown]);
     }
 
     for node in [IDS[0], IDS[1]] {
-        test.restart_with(with_one::<Hashed<0>>(node, true)(node));
+        test.restart_with(with_one::<Hashed<0>>(node)(node));
     }
     test.run(5 * SECOND);
     assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Diverged]);
 }
 
 /// Node 1 has diverged, and the logs are compacted often.
-fn compacting(fences: bool) -> Test {
+fn compacting() -> Test {
     Test::compared(|id| {
-        let mut settings = with_one::<Twice<1>>(IDS[0], fences)(id);
+        let mut settings = with_one::<Twice<1>>(IDS[0])(id);
         settings.limits.snapshot_entries = 8;
         settings.raft = settings.raft.kept_bytes_max(0);
         settings
@@ -166,7 +167,7 @@ fn compacting(fences: bool) -> Test {
 
 /// Node 2 is down, and node 3 has missed 40 writes, which only the diverged node 1 has.
 fn stranded() -> Test {
-    let mut test = compacting(false);
+    let mut test = compacting();
     test.cluster.crash(IDS[2], usize::MAX).unwrap();
     test.run(5 * SECOND);
     for _ in 0..40 {
@@ -179,7 +180,7 @@ fn stranded() -> Test {
 }
 
 #[test]
-fn unfenced_node_withholds_its_snapshot() {
+fn fenced_node_withholds_its_snapshot() {
     let mut test = stranded();
     test.cluster.restart(IDS[1]).unwrap();
     test.run(6 * SECOND);
@@ -188,17 +189,9 @@ fn unfenced_node_withholds_its_snapshot() {
 }
 
 #[test]
-fn unfenced_node_keeps_the_cluster_available() {
-    let mut test = stranded();
-    test.run(5 * SECOND);
-    test.call(IDS[2], increment(false)).unwrap();
-}
-
-#[test]
 fn divergence_stays_contained_under_random_faults() {
     for seed in 0..16 {
-        let fences = seed % 2 == 0;
-        let mut test = compacting(fences);
+        let mut test = compacting();
         let mut random = Seeded::new(seed);
         for _ in 0..30 {
             let node = IDS[random.choose(3) as usize];
@@ -217,8 +210,8 @@ fn divergence_stays_contained_under_random_faults() {
 
             let diverged = test.cluster.running(IDS[0]).unwrap();
             assert_eq!(diverged.verdict().0, Diverged, "seed {seed}");
-            assert_eq!(diverged.comparisons.is_fenced(), fences, "seed {seed}");
-            assert!(!(fences && diverged.replica.leads()), "seed {seed}");
+            assert!(diverged.comparisons.is_fenced(), "seed {seed}");
+            assert!(!diverged.replica.leads(), "seed {seed}");
 
             test.run(Duration::from_millis(random.choose(600)));
             test.cluster.heal();

@@ -18,21 +18,25 @@ impl Application for Counter {
         self
     }
 
-    fn execute(&mut self, _: &[u8], _: crate::Context) -> Result<Reply, Halt> {
+    fn execute(&mut self, _: u64, _: &[u8], _: crate::Context) -> Result<Reply, Halt> {
         self.0 += 1;
-        Ok(codec::encode(&self.0))
+        Ok(Reply { encoded: codec::encode(&self.0), fingerprint: None })
     }
 
     fn timer(&self) -> Option<Duration> {
         None
     }
 
-    fn fire_timer(&mut self, _: crate::Context) -> Result<(), Halt> {
+    fn fire_timer(&mut self, _: u64, _: crate::Context) -> Result<(), Halt> {
         Ok(())
     }
 }
 
 impl InMemory for Counter {
+    fn default_digest(&self, only: Option<&codec::Shape>) -> Option<(u64, codec::Shape)> {
+        codec::digest(&self.0, only)
+    }
+
     fn check(&self) -> Result<(), String> {
         Ok(())
     }

@@ -82,6 +82,31 @@ fn restore_drops_old_sessions_and_addresses() {
 }
 
 #[test]
+fn restored_nodes_agree_on_tokens_despite_their_clocks() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let restoring = backup(file.path(), 5);
+    let settings = |id: NodeId, years: u32| {
+        let mut settings = restoring(id);
+        settings.limits.wall_offset = (years + id.0) * 365 * 86_400 * SECOND;
+        settings
+    };
+    let offset = || {
+        Operation::Read(Query(Arc::new(|machine| {
+            codec::encode(&(machine.context().index - machine.applied_index())).unwrap().into()
+        })))
+    };
+
+    let mut test = Test::configured(|id| settings(id, 56));
+    let early = IDS.map(|node| test.begin(node, offset()));
+    let offsets = early.map(|read| test.finish(read).unwrap());
+    assert!(offsets[0] > 1 << 42 && offsets == [offsets[0]; 3], "{offsets:?}");
+
+    // A replay uses the token in the log, and not the clock.
+    IDS.into_iter().for_each(|node| test.reboot(settings(node, 60)));
+    assert_eq!(IDS.map(|node| test.call(node, offset()).unwrap()), offsets);
+}
+
+#[test]
 fn interrupted_restore_requires_same_backup() {
     let [first, second] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
     let (first, second) = (backup(first.path(), 5), backup(second.path(), 6));
@@ -199,6 +224,10 @@ impl DiskService for MetadataFile {
 
     fn load(&mut self, _: &[u8]) -> Result<(), DiskError> {
         Ok(())
+    }
+
+    fn digest(&mut self) -> Result<Option<u64>, DiskError> {
+        Ok(None)
     }
 }
 

@@ -1,0 +1,137 @@
+//! Which builds pass the replay check.
+
+use std::collections::HashSet;
+
+use super::*;
+
+/// Defines a service whose commands are numbers.
+macro_rules! service {
+    ($name:ident $fields:tt, |$state:ident, $amount:ident| $apply:expr $(, $digest:expr)?) => {
+        #[derive(Default, Deserialize, Serialize)]
+        struct $name $fields
+
+        impl Service for $name {
+            type Command = u64;
+            type Reply = serde_json::Value;
+
+            fn apply(&mut self, $amount: u64, _: Context) -> Self::Reply {
+                let $state = self;
+                serde_json::to_value($apply).unwrap()
+            }
+
+            $(fn digest(&self) -> Option<u64> {
+                let $state = self;
+                Some($digest)
+            })?
+        }
+    };
+}
+
+fn deposit(total: &mut u64, amount: u64) -> u64 {
+    *total += amount;
+    *total
+}
+
+service!(Plain { total: u64 }, |it, amount| deposit(&mut it.total, amount));
+service!(Capped { total: u64 }, |it, amount| deposit(&mut it.total, amount.min(9)));
+service!(Reworded { total: u64 }, |it, amount| deposit(&mut it.total, amount).to_string());
+service!(Renamed { sum: u64 }, |it, amount| deposit(&mut it.sum, amount));
+service!(RenamedCapped { sum: u64 }, |it, amount| deposit(&mut it.sum, amount.min(9)));
+service!(Extended { total: u64, fees: u64, note: Option<u8> }, |it, amount| deposit(&mut it.total, amount));
+service!(Hashed { total: u64 }, |it, amount| deposit(&mut it.total, amount), it.total);
+service!(Rehashed { total: u64 }, |it, amount| deposit(&mut it.total, amount), !it.total);
+service!(HashedCapped { total: u64 }, |it, amount| deposit(&mut it.total, amount.min(9)), it.total);
+service!(Silent { total: u64 }, |it, amount| deposit(&mut it.total, amount) > 0);
+service!(SilentCapped { total: u64, fees: u64 }, |it, amount| deposit(
+    &mut it.total,
+    amount.min(9)
+) > 0);
+service!(Listed { items: HashSet<u64> }, |it, amount| {
+    it.items.extend(0..amount);
+    it.items.iter().copied().collect::<Vec<_>>()
+});
+
+/// A machine that has a baseline to reach, and has only opened a session.
+fn replaying<S: Service>(version: u32, baseline: Option<Baseline>) -> Log {
+    let build = Build { version, ..Build::of::<S>() };
+    let mut log = Log { machine: machine(build), time: Time::ZERO };
+    log.machine.replay.get_mut().expect(baseline, None);
+    log.open(0, 1);
+    log
+}
+
+fn deposit_twice(log: &mut Log) {
+    log.write(add(0, 50));
+    log.write(add(1, 5));
+}
+
+fn baseline<S: Service>() -> Option<Baseline> {
+    let mut log = replaying::<S>(1, None);
+    deposit_twice(&mut log);
+    log.machine.take_baseline();
+    log.machine.replay.get_mut().baseline().cloned()
+}
+
+/// Whether `New` starts after `Old`: under the same version, and under the next one.
+fn starts<Old: Service, New: Service>() -> [bool; 2] {
+    [1, 2].map(|version| {
+        let mut log = replaying::<New>(version, baseline::<Old>());
+        deposit_twice(&mut log);
+        log.machine.halt().is_none()
+    })
+}
+
+#[test]
+fn same_behaviour_passes() {
+    assert_eq!(starts::<Plain, Plain>(), [true; 2]);
+    assert_eq!(starts::<Listed, Listed>(), [true; 2]);
+    assert_eq!(starts::<Plain, Extended>(), [true; 2]);
+    assert_eq!(starts::<Extended, Plain>(), [true; 2]);
+    assert_eq!(starts::<Plain, Renamed>(), [true; 2]);
+}
+
+#[test]
+fn new_digest_passes() {
+    assert_eq!(starts::<Plain, Hashed>(), [true; 2]);
+    assert_eq!(starts::<Hashed, Rehashed>(), [true; 2]);
+    assert_eq!(starts::<Hashed, Plain>(), [true; 2]);
+}
+
+#[test]
+fn changed_state_fails() {
+    assert_eq!(starts::<Plain, Capped>(), [false; 2]);
+    assert_eq!(starts::<Hashed, HashedCapped>(), [false; 2]);
+    assert_eq!(starts::<Silent, SilentCapped>(), [false; 2]);
+}
+
+#[test]
+fn replies_decide_if_shape_may_differ() {
+    assert_eq!(starts::<Plain, RenamedCapped>(), [false; 2]);
+    assert_eq!(starts::<Plain, HashedCapped>(), [false; 2]);
+    assert_eq!(starts::<Plain, Reworded>(), [true, false]);
+}
+
+#[test]
+fn baseline_inside_batch_is_checked() {
+    let mut log = replaying::<Plain>(1, baseline::<Plain>());
+    for (index, write) in (2..).zip([add(0, 50), add(1, 5), add(2, 1)]) {
+        log.machine.apply(Index(index), &Entry::Stamped(Time::ZERO, Action::Write(write)));
+    }
+    log.machine.reached(Index(4));
+    assert!(log.machine.halt().is_none() && !log.machine.is_unchecked());
+}
+
+#[test]
+fn unchecked_state_gets_no_snapshot() {
+    let mut log = replaying::<Capped>(1, baseline::<Plain>());
+    log.write(add(0, 50));
+    assert!(log.machine.is_unchecked());
+    assert_eq!(log.machine.next_chunk(true), Some((vec![Entry::NoSnapshot], true)));
+}
+
+#[test]
+fn later_snapshot_ends_check() {
+    let mut log = replaying::<Plain>(1, baseline::<Plain>());
+    log.load(&replaying::<Plain>(1, None).machine.snapshot());
+    assert!(log.machine.halt().is_none() && !log.machine.is_unchecked());
+}
