@@ -195,7 +195,8 @@ impl Bootstrap {
     }
 
     /// Sets the callback for the warnings of [`wait`](Self::wait), which say why the node is
-    /// waiting. The runtime passes later ones to [`Config::on_notice`].
+    /// waiting. By default they go to standard error. The runtime passes later ones to
+    /// [`Config::on_notice`].
     ///
     /// ```
     /// use runtime::bootstrap::Bootstrap;

@@ -1,6 +1,7 @@
 //! Notices: the warnings and the exit status that a node reports to the application.
 
 use std::fmt;
+use std::io::{self, Write};
 use std::sync::{Mutex, PoisonError};
 
 use transport::{NodeId, Warning};
@@ -8,7 +9,7 @@ use transport::{NodeId, Warning};
 use crate::Error;
 
 /// A problem of a running node, or its exit. [`Config::on_notice`](crate::Config::on_notice)
-/// receives them.
+/// receives them. By default, all but a successful exit are written to standard error.
 ///
 /// ```
 /// let notice = runtime::Notice::Exited(Err(runtime::Error::Panicked { reason: "overflow".into() }));
@@ -78,7 +79,7 @@ impl fmt::Display for Notice {
 
 type Callback = Box<dyn FnMut(Notice) + Send>;
 
-/// The program's callback, if it has one. The loop and the watchdog call it.
+/// The program's callback, or else standard error. The loop and the watchdog call it.
 #[derive(Default)]
 pub(crate) struct Notifier(Option<Mutex<Callback>>);
 
@@ -89,8 +90,16 @@ impl Notifier {
 
     pub(crate) fn notify(&self, notice: Notice) {
         if let Some(callback) = &self.0 {
-            callback.lock().unwrap_or_else(PoisonError::into_inner)(notice);
+            return callback.lock().unwrap_or_else(PoisonError::into_inner)(notice);
         }
+
+        let line = match &notice {
+            Notice::Exited(Ok(())) => return,
+            Notice::Exited(Err(_)) => format!("error: {notice}\n"),
+            _ => format!("warning: {notice}\n"),
+        };
+        // `eprintln!` would panic if standard error is closed, or its disk is full.
+        let _ = io::stderr().write_all(line.as_bytes());
     }
 }
 

@@ -13,6 +13,7 @@ mod in_use;
 mod loopback;
 mod loss_reports;
 mod nodes;
+mod notices;
 mod origin;
 #[cfg(unix)]
 mod rewrite;
