@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::Time;
+use crate::{Time, Token};
 
 /// The environment's implementation of the long-step methods of [`Context`](crate::Context).
 ///
@@ -61,6 +61,11 @@ pub trait StepMonitor {
     /// See [`Context::take_rewrite_request`](crate::Context::take_rewrite_request).
     fn take_rewrite_request(&self) -> bool {
         false
+    }
+
+    /// See [`Context::discard`](crate::Context::discard).
+    fn discard(&self, records: &[Token]) {
+        let _ = records;
     }
 
     /// See [`Context::applying`](crate::Context::applying).

@@ -201,3 +201,31 @@ fn final_events_of_inner_process_keep_their_barrier() {
     });
     assert_eq!(effects.as_slice(), [Effect::Emit { event: false, after: Token(7) }]);
 }
+
+/// A monitor that counts the discarded records.
+struct Discards(Cell<usize>);
+
+impl StepMonitor for Discards {
+    fn step_limit(&self) -> Duration {
+        Duration::MAX
+    }
+
+    fn discard(&self, records: &[Token]) {
+        self.0.set(self.0.get() + records.len());
+    }
+}
+
+#[test]
+fn only_wrappers_that_keep_tokens_pass_discards_on() {
+    let discards = Discards(Cell::new(0));
+    let (mut choices, mut effects) = (Scripted::default(), Effects::<Probe>::new());
+    let mut cx = Context::new(NOW, NOW, &mut choices, &mut effects).with_monitor(&discards);
+    let discard = |cx: &mut Context<'_, Probe>| {
+        cx.nested_sharing(&mut Effects::<Probe>::new(), |cx| cx.discard(&[Token(1)]));
+    };
+
+    cx.nested(&mut Effects::<Probe>::new(), discard);
+    assert_eq!(discards.0.get(), 0);
+    cx.nested_sharing(&mut Effects::<Probe>::new(), discard);
+    assert_eq!(discards.0.get(), 1);
+}
