@@ -253,6 +253,9 @@ pub enum RecoverError {
     OtherMembers(#[from] OtherMembers),
 }
 
+/// A chunk of this term is a wrapper's marker, which Raft neither uses nor discards.
+const MARKER_TERM: Term = Term(u64::MAX);
+
 /// The durable state of a node.
 pub(crate) struct Durable<T> {
     pub(crate) term: Term,
@@ -265,6 +268,8 @@ pub(crate) struct Durable<T> {
     pub(crate) is_external: bool,
     /// The index from log entries to records.
     pub(crate) marks: Marks,
+    /// The chunks that are no part of `snapshot`.
+    pub(crate) abandoned_chunks: Vec<Token>,
     pub(crate) newest: Token,
     pub(crate) founding: Option<founding::Record>,
 }
@@ -300,9 +305,11 @@ impl<T: Command> Durable<T> {
             state.newest = state.newest.max(token);
             let older = latest.filter(|&&(written, _)| token < written);
             match (record, older) {
-                (Record::Snapshot { position, commands }, Some((_, checkpoint))) => {
-                    if position == checkpoint.position {
+                (Record::Snapshot { position, commands }, older) => {
+                    if older.is_some_and(|(_, checkpoint)| position == checkpoint.position) {
                         state.add_part(commands);
+                    } else if position.term != MARKER_TERM {
+                        state.abandoned_chunks.push(token);
                     }
                 }
                 // The latest checkpoint must come first, because by now its snapshot's chunks have
@@ -312,10 +319,8 @@ impl<T: Command> Durable<T> {
                 {
                     return Err(RecoverError::LateCheckpoint { token });
                 }
-                // Chunks of an incomplete snapshot, and state that the latest checkpoint repeats.
-                (Record::Snapshot { .. }, None)
-                | (Record::Checkpoint(_), _)
-                | (Record::Ballot { .. }, Some(_)) => {}
+                // State that the latest checkpoint repeats.
+                (Record::Checkpoint(_), _) | (Record::Ballot { .. }, Some(_)) => {}
                 (Record::Ballot { term, vote }, None) => state.apply_ballot(term, vote)?,
                 (Record::Founding(record), _) => state.founding = Some(*record),
                 // These entries are compacted or overwritten, or the snapshot replaced their log.
@@ -366,6 +371,7 @@ impl<T: Command> Durable<T> {
             }),
             is_external: checkpoint.is_some_and(|checkpoint| checkpoint.is_external()),
             marks: Marks::default(),
+            abandoned_chunks: Vec::new(),
             newest: Token::NONE,
             founding: None,
         }

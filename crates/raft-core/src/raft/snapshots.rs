@@ -14,6 +14,8 @@
 //! # Invariants
 //!
 //! - A snapshot covers only committed entries, and each snapshot covers more than the previous one.
+//! - The chunks of a partial snapshot are [discarded](Context::discard) when it is abandoned, or at
+//!   the next start. No checkpoint may follow that would free them, however many there are.
 //! - The log is compacted only up to a complete snapshot, so there is never a gap between the two.
 //! - A compaction always discards the first entry.
 //! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
@@ -34,6 +36,7 @@ use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::Snapshot;
 use crate::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata, SnapshotOffset};
+use crate::unhashed::Unhashed;
 use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
@@ -51,6 +54,8 @@ pub(super) struct Snapshots<T> {
     /// The highest index of a local snapshot that was left incomplete.
     abandoned: Index,
     pub(super) incoming: Option<(Source, PartialSnapshot<T>)>,
+    /// The chunks of the snapshots that earlier runs have left incomplete, until the start.
+    pub(super) recovered_chunks: Unhashed<Vec<Token>>,
     /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
     /// snapshots on a slow disk would postpone compaction forever.
     checkpointing: Option<PendingCheckpoint>,
@@ -109,11 +114,14 @@ pub(super) struct PartialSnapshot<T> {
     snapshot: Snapshot<T>,
     /// The record of the first chunk.
     first: Option<Token>,
+    /// The records of all chunks.
+    records: Unhashed<Vec<Token>>,
 }
 
 impl<T> PartialSnapshot<T> {
     const fn new(position: Position, members: Members) -> Self {
-        Self { snapshot: Snapshot { position, members, commands: Log::new() }, first: None }
+        let snapshot = Snapshot { position, members, commands: Log::new() };
+        Self { snapshot, first: None, records: Unhashed(Vec::new()) }
     }
 
     pub(super) const fn position(&self) -> Position {
@@ -127,7 +135,7 @@ impl<T> PartialSnapshot<T> {
 }
 
 impl<T> Snapshots<T> {
-    pub(super) fn recovered(newest: Option<Snapshot<T>>) -> Self {
+    pub(super) fn recovered(newest: Option<Snapshot<T>>, abandoned_chunks: Vec<Token>) -> Self {
         Self {
             newest: newest.map(Arc::new),
             sending: None,
@@ -135,6 +143,7 @@ impl<T> Snapshots<T> {
             taking: None,
             abandoned: Index(0),
             incoming: None,
+            recovered_chunks: Unhashed(abandoned_chunks),
             checkpointing: None,
             next_checkpointing: None,
         }
@@ -149,13 +158,11 @@ impl<T> Snapshots<T> {
 }
 
 impl<T: Command> Snapshot<T> {
-    /// Persists all chunks again, and returns the record of the first one.
-    pub(super) fn persist_chunks(&self, cx: &mut Context<'_, Raft<T>>) -> Option<Token> {
-        let mut first = None;
-        for commands in self.commands.batches().iter().cloned() {
-            first.get_or_insert(cx.persist(Record::Snapshot { position: self.position, commands }));
-        }
-        first
+    /// Persists all chunks again, and returns their records.
+    pub(super) fn persist_chunks(&self, cx: &mut Context<'_, Raft<T>>) -> Vec<Token> {
+        let position = self.position;
+        let batches = self.commands.batches().iter().cloned();
+        batches.map(|commands| cx.persist(Record::Snapshot { position, commands })).collect()
     }
 }
 
@@ -164,8 +171,21 @@ impl<T: Command> Snapshots<T> {
     pub(super) fn rewrite_partial(&mut self, cx: &mut Context<'_, Raft<T>>) {
         self.incoming = None;
         if let Some(draft) = &mut self.taking {
-            draft.first = draft.snapshot.persist_chunks(cx);
+            *draft.records = draft.snapshot.persist_chunks(cx);
+            draft.first = draft.records.first().copied();
         }
+    }
+
+    /// Abandons the incoming snapshot, and returns whether there was one.
+    fn abandon_incoming(&mut self, cx: &Context<'_, Raft<T>>) -> bool {
+        self.incoming.take().inspect(|(_, draft)| cx.discard(&draft.records)).is_some()
+    }
+
+    /// Abandons the local snapshot in progress, and returns its index.
+    fn abandon_local(&mut self, cx: &Context<'_, Raft<T>>) -> Option<Index> {
+        let draft = self.taking.take()?;
+        cx.discard(&draft.records);
+        Some(draft.position().index)
     }
 }
 
@@ -192,7 +212,7 @@ impl<T: Command> Raft<T> {
         if let Some(refusal) = refusal {
             let reason = format_args!("no snapshot was taken, so the log keeps growing: {refusal}");
             cx.warn(Warning::new("snapshot-rejected", reason));
-            self.abandon_snapshot(index, is_last);
+            self.abandon_snapshot(index, is_last, cx);
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.reject(request, refusal, cx);
         }
@@ -205,7 +225,7 @@ impl<T: Command> Raft<T> {
         let members = self.members.at(index).filter(|_| is_newer && is_applied);
         let members = members.filter(|_| index > self.snapshots.abandoned);
         let (Some(term), Some(members)) = (self.log.term_at(index), members) else {
-            self.abandon_snapshot(index, is_last);
+            self.abandon_snapshot(index, is_last, cx);
             let request = Request::Snapshot { id, index, commands, is_last };
             return self.reject(request, Refusal::BadSnapshot, cx);
         };
@@ -215,6 +235,7 @@ impl<T: Command> Raft<T> {
         let position = Position { term, index };
         let snapshots = &mut self.snapshots;
         if let Some(displaced) = snapshots.taking.take_if(|it| it.snapshot.position != position) {
+            cx.discard(&displaced.records);
             snapshots.abandoned = snapshots.abandoned.max(displaced.snapshot.position.index);
         }
 
@@ -234,7 +255,7 @@ impl<T: Command> Raft<T> {
         if is_last {
             // The checkpoint allows the chunks of an incoming snapshot to be deleted, so that
             // transfer restarts.
-            self.snapshots.incoming = None;
+            self.snapshots.abandon_incoming(cx);
             let token = self.write_checkpoint(&draft, cx);
             self.snapshots.newest = Some(Arc::new(draft.snapshot));
 
@@ -254,10 +275,10 @@ impl<T: Command> Raft<T> {
     ///
     /// Chunks are not numbered, so the next one could be a retry, a continuation or a new start. A
     /// wrong guess would store commands twice or omit them, so the index cannot be used again.
-    fn abandon_snapshot(&mut self, index: Index, is_last: bool) {
+    fn abandon_snapshot(&mut self, index: Index, is_last: bool, cx: &Context<'_, Self>) {
         let snapshots = &mut self.snapshots;
-        if let Some(draft) = snapshots.taking.take() {
-            snapshots.abandoned = snapshots.abandoned.max(draft.snapshot.position.index);
+        if let Some(begun) = snapshots.abandon_local(cx) {
+            snapshots.abandoned = snapshots.abandoned.max(begun);
         }
 
         // The application may send further chunks after a rejected first chunk, so remember the
@@ -280,6 +301,7 @@ impl<T: Command> Raft<T> {
             let commands = batch;
             let token = cx.persist(Record::Snapshot { position, commands });
             draft.first.get_or_insert(token);
+            draft.records.push(token);
         } else {
             self.ignore();
         }
@@ -393,7 +415,7 @@ impl<T: Command> Raft<T> {
         // Installing would discard later entries that this node may have acknowledged (figure 13,
         // step 6). The snapshot still proves that its last entry is committed.
         if self.has_snapshot(position) {
-            self.snapshots.incoming = None;
+            self.snapshots.abandon_incoming(cx);
             if position.index > self.commit {
                 self.commit_to(position.index, cx);
             }
@@ -461,7 +483,7 @@ impl<T: Command> Raft<T> {
             // Only a first chunk replaces a partial snapshot.
             None if previous > Index(0) => return Received::UpTo(Index(0)),
             None => {
-                if self.snapshots.incoming.take().is_some() {
+                if self.snapshots.abandon_incoming(cx) {
                     self.note_abandoned_snapshot();
                 }
                 PartialSnapshot::new(position, members)
@@ -515,7 +537,7 @@ impl<T: Command> Raft<T> {
         self.snapshots.newest = Some(Arc::new(draft.snapshot));
 
         // A local snapshot in progress belongs to the log that was just discarded.
-        self.snapshots.taking = None;
+        self.snapshots.abandon_local(cx);
         self.snapshots.checkpointing = None;
         self.snapshots.next_checkpointing = None;
 

@@ -6,6 +6,7 @@ mod changes;
 mod clocks;
 mod common;
 mod diagnostics;
+mod discarded_chunks;
 mod driver;
 mod existing_data;
 mod external;
