@@ -73,9 +73,12 @@ pub enum Error {
         /// The file.
         file: String,
     },
-    /// The log has lost records that were durable at the node's last start or exit. Put
-    /// the files back, restore a backup, or accept the loss with a forced recovery.
-    #[error("the write-ahead log has lost its end: it has {} of at least {} records", .newest.0, .durable.0)]
+    /// The log has lost its newest segment, or records that were durable at the node's last start or
+    /// exit. Put the files back, restore a backup, or accept the loss with a forced recovery.
+    #[error(
+        "the write-ahead log has lost its end: it has {} of at least {} records, so its newest `*.log` file is missing or outdated. Put that file back if you have it",
+        .newest.0, .durable.0
+    )]
     Truncated {
         /// The last record in the log.
         newest: Token,
@@ -111,6 +114,20 @@ pub enum Error {
         offset: u64,
         /// The decoding error.
         reason: String,
+    },
+    /// This build has inserted, removed or moved a variant of an enum within its records, so stored
+    /// values would decode as other ones. Nothing was changed.
+    #[error(
+        "the log stores `{variant}` as variant {stored}, but this build has it at {current}, so old records would change their meaning. Restore the order, and add new variants at the end"
+    )]
+    #[non_exhaustive]
+    VariantMoved {
+        /// The name of the enum and the variant.
+        variant: String,
+        /// Its position in the build that last ran on the log, from 0.
+        stored: usize,
+        /// Its position in this build.
+        current: usize,
     },
     /// The process cannot recover from the records.
     #[error("the process cannot be recovered: {cause}")]

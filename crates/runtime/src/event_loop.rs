@@ -331,6 +331,7 @@ where
     fn flush_output(&mut self, now: Instant) {
         let outputs = &mut self.core.outputs;
         outputs.writer.push(&mut outputs.frames);
+        outputs.writer.discard(self.core.monitor.discarded.get_mut());
         let mut sockets = outputs.sockets.lock();
         sockets.flush(now);
         let notices = std::mem::take(&mut sockets.notices);

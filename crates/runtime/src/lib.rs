@@ -76,6 +76,8 @@ pub use stopped::StoppedLog;
 mod tls;
 pub use tls::{Stream, Tls, TlsClient};
 
+mod variants;
+
 mod watchdog;
 
 #[doc(no_inline)]

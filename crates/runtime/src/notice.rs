@@ -33,7 +33,7 @@ pub enum Notice {
     /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start keeps only one log |
     /// | `segment-missing` | a segment of the log was deleted or truncated. The node cannot restart until it is back, or a checkpoint has replaced it |
     /// | `file-in-use` | another program has a file of the data directory open, and the node waits for it |
-    /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying |
+    /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying. For `variants`, it tries at its next start |
     /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///
     /// Each of the first four names the entry that the process has announced with

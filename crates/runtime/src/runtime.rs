@@ -25,6 +25,7 @@ use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
+use crate::variants::Variants;
 use crate::{Config, Error, ErrorSource, Handler, Notice};
 
 /// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
@@ -172,6 +173,12 @@ where
 
         let (log, mut process) =
             recover::<P>(&config, &mut directory, protocol).map_err(|error| data.explain(error))?;
+        // A full disk must not prevent a start, which may free space.
+        if let Err(error) = Variants::of::<P::Record>().store(&directory.waiting) {
+            let text = format_args!("the file `variants` cannot be written: {error}");
+            notifier.notify(Notice::Warning(Warning::new("write-failed", text)));
+        }
+
         let newest = log.newest();
         let is_founding = Management::cluster_identity(&process)
             .is_some_and(|view| !view.has_log && !view.members.is_empty());
@@ -579,13 +586,17 @@ where
 {
     let owner = Owner { cluster: config.cluster.clone(), node: config.node };
     let verified = VerifiedLog::read(directory.waiting.clone(), owner)?;
+    if verified.newest().is_some() {
+        Variants::of::<P::Record>().check(&directory.waiting)?;
+    }
+
     let stream = verified.stream();
     let replay = || {
         let recovered = stream.read(|records| P::recover_from(protocol, records))?;
         recovered.map_err(|error| Error::Recover { cause: ErrorSource::new(error) })
     };
 
-    let loss = find_log_loss(directory, config.node, verified.newest())?;
+    let loss = find_log_loss(directory, config.node, verified.newest())?.or(verified.loss());
     let Some(loss) = loss.filter(|_| !config.may_lose_disks) else {
         let log = verified.open(config.segment_bytes.into())?;
         return Ok((log, replay()?));

@@ -11,13 +11,13 @@
 //! Until then, missing messages do not indicate a failed peer. The fast path needs no additional
 //! clock reads.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use transport::Time;
 use transport::environment::StepMonitor;
+use transport::{Time, Token};
 
 use crate::entry_file::EntryFile;
 use crate::log::Progress;
@@ -89,6 +89,8 @@ pub(crate) struct Monitor {
     pub(crate) entry_file: EntryFile,
     /// Whether the process has yet to take the request to rewrite its log.
     pub(crate) requests_rewrite: Cell<bool>,
+    /// The records that the process has discarded in the current round.
+    pub(crate) discarded: RefCell<Vec<Token>>,
     log: Arc<Progress>,
     busy: Duration,
     /// The time up to which all messages were processed, and the end of the last slow work.
@@ -101,6 +103,7 @@ impl Monitor {
             steps,
             entry_file,
             requests_rewrite: Cell::new(false),
+            discarded: RefCell::new(Vec::new()),
             log,
             busy: Duration::ZERO,
             backlog: None,
@@ -170,6 +173,10 @@ impl StepMonitor for Monitor {
 
     fn take_rewrite_request(&self) -> bool {
         self.requests_rewrite.take()
+    }
+
+    fn discard(&self, records: &[Token]) {
+        self.discarded.borrow_mut().extend_from_slice(records);
     }
 
     fn applying(&self, index: Option<u64>, is_recovered: bool) {

@@ -16,8 +16,9 @@ use transport::{NodeId, Stored, Token};
 use crate::files::{self, Readers};
 use crate::in_use::{Access, RETRY_INTERVAL, WAIT_MAX};
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog, WaitingDir};
+use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog, WaitingDir, accept_end};
 use crate::runtime::seed;
+use crate::variants::Variants;
 use crate::{Error, lifecycle};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
@@ -41,6 +42,8 @@ pub struct StoppedLog {
     /// `None` until the first append, which repairs a torn tail.
     log: Option<Log>,
     newest: Token,
+    /// The loss of the newest segments, until it is accepted.
+    lost_end: Option<Error>,
     owner: Owner,
     files: Directory,
     _lock: Option<File>,
@@ -64,9 +67,11 @@ impl StoppedLog {
 
         let dir = Arc::new(OsDir::new(directory));
         let verified = VerifiedLog::read(WaitingDir::new(dir.clone()), owner.clone())?;
+        Variants::of::<R>().check(&files.waiting)?;
         let records = verified.stream().read(|records| records.collect())?;
         let newest = verified.newest().unwrap_or_default();
-        Ok((Self { dir, log: None, newest, owner, files, _lock: lock }, records))
+        let lost_end = verified.loss();
+        Ok((Self { dir, log: None, newest, lost_end, owner, files, _lock: lock }, records))
     }
 
     /// The node to which the log belongs.
@@ -87,9 +92,8 @@ impl StoppedLog {
         self.newest
     }
 
-    /// Returns [`Error::Truncated`] if the log is known to have lost its end, and `None` if it is
-    /// not, or the file `identity` is unreadable. [`exclude_peers`](Self::exclude_peers) accepts
-    /// the loss.
+    /// Returns [`Error::Truncated`] if the log is known to have lost its end, and otherwise `None`.
+    /// [`exclude_peers`](Self::exclude_peers) accepts the loss.
     ///
     /// ```
     /// fn warn_of_loss(log: &mut runtime::StoppedLog) {
@@ -99,7 +103,8 @@ impl StoppedLog {
     /// }
     /// ```
     pub fn loss(&mut self) -> Option<Error> {
-        lifecycle::find_log_loss(&mut self.files, self.owner.node, Some(self.newest)).ok()?
+        let loss = lifecycle::find_log_loss(&mut self.files, self.owner.node, Some(self.newest));
+        loss.ok().flatten().or_else(|| self.lost_end.clone())
     }
 
     /// Appends records, and makes them durable together.
@@ -157,6 +162,8 @@ impl StoppedLog {
     /// The file `identity` cannot be read or written.
     pub fn exclude_peers(&mut self, others: &[NodeId]) -> Result<(), Error> {
         lifecycle::exclude_peers(&mut self.files, self.owner.node, others, seed())?;
+        accept_end(&self.files.waiting, self.newest)?;
+        self.lost_end = None;
         lifecycle::accept_log_end(&mut self.files, self.owner.node, self.newest, seed())
     }
 

@@ -22,6 +22,7 @@ mod served;
 mod shutdown;
 mod slow_machine;
 mod state;
+mod stored_log;
 mod unwell_follower;
 mod versions;
 mod wall_clock;

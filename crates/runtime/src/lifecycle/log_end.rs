@@ -10,6 +10,8 @@
 //! | the file exists | there was a log, because the first segment is durable before it |
 //! | the token after which the newest epoch began | the log was durable up to there. Each start begins an epoch, and each exit an empty one |
 //!
+//! The log adds evidence of its newest segment: see `log/end.rs`.
+//!
 //! # Invariants
 //!
 //! - **Only durable tokens are evidence.** So no crash or full disk causes a rejection. They can

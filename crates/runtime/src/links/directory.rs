@@ -86,7 +86,7 @@ impl Directory {
     pub(crate) fn begin_write(&mut self, file: File, bytes: Vec<u8>) {
         let dir = Arc::clone(&self.dir);
         let thread = thread::Builder::new().name(file.name().into());
-        match thread.spawn(move || replace(&*dir, file, &bytes)) {
+        match thread.spawn(move || dir.replace(file.name(), &bytes)) {
             Ok(thread) => self.writing.push((file, thread)),
             Err(error) => self.written.push((file, Err(error))),
         }
@@ -132,7 +132,7 @@ impl Files for Directory {
 
     fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {
         self.finish_writes();
-        let result = replace(&self.waiting, file, bytes);
+        let result = self.waiting.replace(file.name(), bytes);
         self.count_write(file, &result);
         result
     }
@@ -153,17 +153,6 @@ impl Drop for Directory {
     }
 }
 
-fn replace(dir: &dyn Dir, file: File, bytes: &[u8]) -> io::Result<()> {
-    let partial = format!("{}.partial", file.name());
-    let mut storage = dir.open(&partial)?;
-    storage.set_len(0)?;
-    storage.write_at(0, bytes)?;
-    storage.sync()?;
-
-    dir.rename(&partial, file.name())?;
-    dir.sync_rename(&mut *storage)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -173,7 +162,7 @@ mod tests {
     #[test]
     fn replacement_is_durable_without_directory_sync() {
         let disk = SimulatedDisk::new(512);
-        replace(&WindowsDisk::of(disk.clone()), File::Identity, b"new").unwrap();
+        WindowsDisk::of(disk.clone()).replace("identity", b"new").unwrap();
         assert_eq!(disk.after_power_loss(&mut |_, _| 0).read("identity").unwrap(), b"new");
     }
 }

@@ -39,6 +39,21 @@ pub(crate) trait Dir: Send + Sync {
     fn sync_rename(&self, file: &mut dyn Storage) -> io::Result<()> {
         if self.can_sync() { self.sync() } else { file.sync() }
     }
+    /// Replaces a small file atomically and durably.
+    fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        let partial = format!("{name}.partial");
+        let mut storage = self.write_synced(&partial, bytes)?;
+        self.rename(&partial, name)?;
+        self.sync_rename(&mut *storage)
+    }
+    /// Gives a file this content durably. Its name may not be durable.
+    fn write_synced(&self, name: &str, bytes: &[u8]) -> io::Result<Box<dyn Storage>> {
+        let mut storage = self.open(name)?;
+        storage.set_len(0)?;
+        storage.write_at(0, bytes)?;
+        storage.sync()?;
+        Ok(storage)
+    }
 }
 
 /// One file of a log.

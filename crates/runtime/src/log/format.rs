@@ -11,10 +11,11 @@
 //! | 14..22 | sequence number, starting at 1 |
 //! | 22..30 | length of the file in bytes |
 //! | 30..38 | newest token of the segments before this one |
-//! | 38..46 | end offset of the records in the previous segment |
+//! | 38..46 | end offset of the records in the previous segment, before any compaction |
 //! | 46..110 | length of the cluster's name, one byte, then the name, then zeros |
 //! | 110 | 1 in the first segment of a rewrite, otherwise 0. Before 0.1.5, it is always 0, and is ignored |
-//! | 111..124 | zeros |
+//! | 111 | 1 in a compacted segment, whose records fill the file, otherwise 0. Since 0.2.0 |
+//! | 112..124 | zeros |
 //! | 124..128 | checksum of all bytes before it |
 //!
 //! # Record, 25 bytes and its body
@@ -22,7 +23,7 @@
 //! | bytes | content |
 //! |---|---|
 //! | 0..4 | length of the body |
-//! | 4 | kind: 1 record, 2 checkpoint, 3 seal |
+//! | 4 | kind: 1 record, 2 checkpoint, 3 seal, 4 discarded |
 //! | 5..13 | token |
 //! | 13..17 | synced: everything before this offset was durable when the record was written |
 //! | 17..21 | checksum of the body |
@@ -31,7 +32,8 @@
 //!
 //! The second checksum binds a record to its position, so stale data in a reused file is never
 //! valid. A seal is a marker without a body. It follows the last record of an idle log, and the
-//! next record overwrites it.
+//! next record overwrites it. A discarded record has only its header, and occurs only in a compacted
+//! segment.
 
 use std::ops::Range;
 
@@ -46,6 +48,7 @@ const SEQUENCES: Range<u64> = 1..1 << 63;
 
 const MAGIC: &[u8; 8] = b"concordL";
 const REWRITE_FLAG_OFFSET: usize = 110;
+const COMPACTED_FLAG_OFFSET: usize = 111;
 
 /// The cluster and node that a log belongs to.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -63,6 +66,7 @@ pub(super) struct SegmentHeader {
     pub(super) previous_end: u64,
     /// Whether the previous segment is the one before a skipped sequence number.
     pub(super) begins_rewrite: bool,
+    pub(super) is_compacted: bool,
 }
 
 /// The reason why a segment header is invalid.
@@ -73,6 +77,11 @@ pub(super) enum HeaderError {
 }
 
 impl SegmentHeader {
+    /// The offset at which the records of this segment end, given the header of the next one.
+    pub(super) const fn end_before(&self, successor: &Self) -> usize {
+        (if self.is_compacted { self.file_bytes } else { successor.previous_end }) as usize
+    }
+
     pub(super) fn encode(&self) -> [u8; SEGMENT_HEADER_BYTES] {
         let mut bytes = Vec::with_capacity(SEGMENT_HEADER_BYTES);
         bytes.extend_from_slice(MAGIC);
@@ -90,6 +99,7 @@ impl SegmentHeader {
 
         bytes.resize(SEGMENT_HEADER_BYTES - 4, 0);
         bytes[REWRITE_FLAG_OFFSET] = self.begins_rewrite.into();
+        bytes[COMPACTED_FLAG_OFFSET] = self.is_compacted.into();
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
         let mut header = [0; SEGMENT_HEADER_BYTES];
         header.copy_from_slice(&bytes);
@@ -120,6 +130,7 @@ impl SegmentHeader {
             previous_token: Token(u64_at(content, 30)),
             previous_end: u64_at(content, 38),
             begins_rewrite: content[REWRITE_FLAG_OFFSET] == 1,
+            is_compacted: content[COMPACTED_FLAG_OFFSET] == 1,
         })
     }
 }
@@ -129,6 +140,7 @@ pub(super) enum Kind {
     Record = 1,
     Checkpoint = 2,
     Seal = 3,
+    Discarded = 4,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -162,6 +174,7 @@ impl RecordHeader {
             1 => Kind::Record,
             2 => Kind::Checkpoint,
             3 => Kind::Seal,
+            4 => Kind::Discarded,
             _ => return None,
         };
         let synced = u32_at(bytes, 13) as usize;

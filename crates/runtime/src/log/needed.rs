@@ -18,6 +18,7 @@
 //!
 //! - **A record is announced before it is written, and required only afterwards.** So an inspection
 //!   that races with a write finds neither a foreign record nor a loss.
+//! - An inspection that races with a compaction has no result.
 //! - No I/O happens under the lock.
 
 use std::collections::BTreeMap;
@@ -94,20 +95,29 @@ impl NeededSegments {
     /// Adds a segment, which becomes the open one.
     pub(super) fn begin(&self, dir: &dyn Dir, header: SegmentHeader, records: Fingerprint) {
         let sequence = header.sequence;
-        let expected = Expected {
-            header,
-            id: dir.file_id(&segment_name(sequence)),
-            record_count: records.checksums.len(),
-            last: records.last,
-            inspected: records.last,
-            condition: Condition::Intact,
-        };
+        let segment = Segment::new(dir, header, records);
 
         let mut state = lock(&self.0);
         if let Some(closed) = state.segments.values_mut().next_back() {
             closed.records.checksums.shrink_to_fit();
         }
-        state.segments.insert(sequence, Segment { records, expected, is_obsolete: false });
+        state.segments.insert(sequence, segment);
+    }
+
+    /// Replaces the file of a closed segment through `rename`. No inspection sees it meanwhile.
+    pub(super) fn replace(
+        &self,
+        dir: &dyn Dir,
+        header: SegmentHeader,
+        records: Fingerprint,
+        rename: impl FnOnce() -> io::Result<()>,
+    ) -> io::Result<()> {
+        let sequence = header.sequence;
+        let old = lock(&self.0).segments.remove(&sequence).expect("the segment is needed");
+        let result = rename();
+        let segment = if result.is_ok() { Segment::new(dir, header, records) } else { old };
+        lock(&self.0).segments.insert(sequence, segment);
+        result
     }
 
     /// Announces the records that are about to be written at `offset`.
@@ -189,7 +199,7 @@ impl NeededSegments {
         let is_same_file = id.is_none() || expected.id.is_none() || id == expected.id;
 
         if is_same_file && expected.matches_samples(dir, &name) {
-            return Ok(self.with(sequence, |segment| {
+            return Ok(self.with_same(&expected.header, |segment| {
                 segment.expected.inspected = expected.last;
                 Condition::Intact
             }));
@@ -205,7 +215,7 @@ impl NeededSegments {
                 if !is_replaced && !dir.is_shorter(&name, expected.header.file_bytes) {
                     return Err(error);
                 }
-                return Ok(self.with(sequence, |segment| {
+                return Ok(self.with_same(&expected.header, |segment| {
                     segment.expected.condition = Condition::Unreadable;
                     Condition::Unreadable
                 }));
@@ -222,7 +232,7 @@ impl NeededSegments {
             && bytes.len() as u64 >= expected.header.file_bytes
             && found.checksums.len() >= expected.record_count;
 
-        Ok(self.with(sequence, |segment| {
+        Ok(self.with_same(&expected.header, |segment| {
             let has_own_records = segment.records.checksums.starts_with(&found.checksums);
             segment.expected.condition = if has_foreign_header || !has_own_records {
                 Condition::Foreign
@@ -238,6 +248,29 @@ impl NeededSegments {
 
     fn with<T>(&self, sequence: u64, access: impl FnOnce(&mut Segment) -> T) -> Option<T> {
         lock(&self.0).segments.get_mut(&sequence).map(access)
+    }
+
+    /// `None` also if the segment was compacted since it had this header.
+    fn with_same<T>(
+        &self,
+        header: &SegmentHeader,
+        access: impl FnOnce(&mut Segment) -> T,
+    ) -> Option<T> {
+        self.with(header.sequence, |it| (it.expected.header == *header).then(|| access(it)))?
+    }
+}
+
+impl Segment {
+    fn new(dir: &dyn Dir, header: SegmentHeader, records: Fingerprint) -> Self {
+        let expected = Expected {
+            id: dir.file_id(&segment_name(header.sequence)),
+            header,
+            record_count: records.checksums.len(),
+            last: records.last,
+            inspected: records.last,
+            condition: Condition::Intact,
+        };
+        Self { records, expected, is_obsolete: false }
     }
 }
 
@@ -257,7 +290,7 @@ impl Expected {
 
 impl Fingerprint {
     /// The fingerprint of a file's leading intact records.
-    fn of(sequence: u64, bytes: &[u8]) -> Self {
+    pub(super) fn of(sequence: u64, bytes: &[u8]) -> Self {
         let mut fingerprint = Self::default();
         let mut offset = SEGMENT_HEADER_BYTES;
         while let Some(header) = RecordHeader::read(sequence, bytes, offset)

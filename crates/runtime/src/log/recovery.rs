@@ -169,7 +169,7 @@ fn verify_junction(
     let last = Segment::open(dir, owner, sequence)?;
     let mut scan = Scan { newest: last.header.previous_token, ..Scan::default() };
     let end = last.scan(&mut scan, None)?;
-    if end as u64 != rewrite.previous_end || scan.newest != rewrite.previous_token {
+    if end != last.header.end_before(rewrite) || scan.newest != rewrite.previous_token {
         return Err(last.damaged(end));
     }
     Ok(())
@@ -235,7 +235,7 @@ fn verify_from(
         let sequence = segment.header.sequence;
         match &next {
             Some(successor) => {
-                let end = successor.header.previous_end as usize;
+                let end = segment.header.end_before(&successor.header);
                 let intact_to = segment.scan(&mut scan, Some(end))?;
                 if intact_to != end || scan.newest != successor.header.previous_token {
                     return Err(segment.damaged(intact_to));
@@ -302,6 +302,7 @@ pub(super) struct Record {
     pub(super) token: Token,
     /// `Some` for a checkpoint.
     pub(super) keep_from: Option<Token>,
+    pub(super) is_discarded: bool,
     /// The range of its encoded value within the segment. The next record follows immediately.
     pub(super) content: Range<usize>,
 }
@@ -347,7 +348,7 @@ impl Segment {
 
         let (keep_from, content) = match (header.kind, body.split_at_checked(8)) {
             (Kind::Seal, _) => return Ok(None),
-            (Kind::Record, _) => (None, body),
+            (Kind::Record | Kind::Discarded, _) => (None, body),
             (Kind::Checkpoint, Some((keep_from, content))) => {
                 let keep_from = Token(super::format::u64_at(keep_from, 0));
                 (Some(keep_from.min(header.token)), content)
@@ -356,7 +357,13 @@ impl Segment {
         };
 
         let end = offset + RECORD_HEADER_BYTES + body.len();
-        Ok(Some(Record { token: header.token, keep_from, content: end - content.len()..end }))
+        let is_discarded = header.kind == Kind::Discarded;
+        Ok(Some(Record {
+            token: header.token,
+            keep_from,
+            is_discarded,
+            content: end - content.len()..end,
+        }))
     }
 
     /// Verifies the records up to `end`, or up to the first one that is not intact. Returns the
@@ -396,6 +403,10 @@ impl Segment {
 
     /// Fails if a later record or a seal proves that the unreadable bytes at `end` were durable.
     fn check_torn(&self, end: usize) -> Result<(), Error> {
+        if self.header.is_compacted && end as u64 != self.header.file_bytes {
+            return Err(self.damaged(end));
+        }
+
         let sequence = self.header.sequence;
         let mut later = self
             .used_from(end)
@@ -440,6 +451,7 @@ impl Segment {
             file_bytes,
             end,
             closed: Default::default(),
+            previous_token: self.header.previous_token,
             newest: Token::NONE,
             keep_from: Token::NONE,
         })

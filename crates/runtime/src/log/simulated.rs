@@ -25,7 +25,7 @@ use transport::codec::{Bincode, Codec};
 use transport::environment::{Choose, Disk, Seeded};
 use transport::{Bytes, NodeId, Stored, Token};
 
-use super::{Frames, Log, Owner, Writer};
+use super::{Frames, Log, Owner, VerifiedLog, WaitingDir, Writer};
 use crate::Error;
 use crate::simulated::SimulatedDisk;
 
@@ -212,7 +212,10 @@ impl SimulatedLog {
     /// Returns the newest token, and the records that a process would receive.
     fn open(&mut self) -> Result<(Token, Vec<Stored<Bytes>>), Error> {
         let owner = Owner { cluster: "simulated".to_owned(), node: NodeId(0) };
-        let (mut log, stream) = Log::open(Arc::new(self.disk.clone()), owner, self.segment_bytes)?;
+        let verified = VerifiedLog::read(WaitingDir::new(Arc::new(self.disk.clone())), owner)?;
+        verified.loss().map_or(Ok(()), Err)?;
+        let stream = verified.stream();
+        let mut log = verified.open(self.segment_bytes)?;
         let records = stream.read(|records| records.collect())?;
 
         log.spare.disable_thread();

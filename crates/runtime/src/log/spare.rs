@@ -148,6 +148,13 @@ impl Spare {
         Ok(())
     }
 
+    /// Removes the file, to make room for a smaller one.
+    pub(super) fn release(&mut self) -> io::Result<()> {
+        self.join_allocation(true);
+        self.state = State::Absent;
+        self.dir.remove_if_present(NAME)
+    }
+
     pub(super) fn is_disk_full(&mut self) -> bool {
         self.join_allocation(false);
         self.full_since.is_some()

@@ -3,7 +3,7 @@
 //! | stage | yields |
 //! |---|---|
 //! | checkpoint | the newest checkpoint, if there is one |
-//! | segments | the records from `keep_from` onwards, except checkpoints, in log order |
+//! | segments | the records from `keep_from` onwards, except checkpoints and discarded ones, in log order |
 //!
 //! # Invariants
 //!
@@ -107,6 +107,7 @@ impl Stream {
             let keep_from = self.replay_start.keep_from;
             if let Some(record) =
                 record.filter(|it| it.keep_from.is_none() && it.token >= keep_from)
+                && !record.is_discarded
             {
                 return Ok(Some((record, offset)));
             }

@@ -1,5 +1,7 @@
 //! Tests of the write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
+mod compaction;
+mod end;
 mod foreign;
 mod in_use;
 mod power;
@@ -435,6 +437,7 @@ fn impossible_sequence_number_is_damage() {
             previous_token: Token(7),
             previous_end: 0,
             begins_rewrite: false,
+            is_compacted: false,
         };
         assert_eq!(SegmentHeader::decode(&header.encode()), Err(HeaderError::Damaged));
     }

@@ -39,6 +39,7 @@ struct Shared {
 #[derive(Default)]
 struct Queue {
     frames: Frames,
+    discarded: Vec<Token>,
     is_closed: bool,
 }
 
@@ -173,6 +174,14 @@ impl Writer {
         self.shared.not_empty.notify_one();
     }
 
+    /// Queues records for deletion, and leaves `records` empty.
+    pub(crate) fn discard(&self, records: &mut Vec<Token>) {
+        if !records.is_empty() {
+            locked(&self.shared.queue).discarded.append(records);
+            self.shared.not_empty.notify_one();
+        }
+    }
+
     pub(crate) fn progress(&self) -> &Arc<Progress> {
         &self.shared.progress
     }
@@ -222,6 +231,7 @@ impl Shared {
         let Some(newest) = self.append(log, frames)? else {
             return Ok(false);
         };
+        log.record_end().map_err(Error::io("write log-end"))?;
 
         let progress = &self.progress;
         progress.record_sync(begin.elapsed());
@@ -230,7 +240,7 @@ impl Shared {
         progress.durable.store(newest.0, Ordering::Release);
         (self.notify)();
 
-        free_deferred(log)?;
+        self.free_space(log)?;
         Ok(true)
     }
 
@@ -251,10 +261,14 @@ impl Shared {
             if queue.is_closed {
                 return Ok(false);
             }
-            if self.progress.is_disk_full() || log.has_deferred_files() {
-                let waited = self.not_empty.wait_timeout(queue, RETRY_INTERVAL);
-                drop(waited);
-                free_deferred(log)?;
+            let has_work = !queue.discarded.is_empty() || log.due_compaction().is_some();
+            let must_retry = self.progress.is_disk_full()
+                || log.has_deferred_files()
+                || log.has_postponed_compaction();
+            if has_work || must_retry {
+                let delay = if has_work { Duration::ZERO } else { RETRY_INTERVAL };
+                drop(self.not_empty.wait_timeout(queue, delay));
+                self.free_space(log)?;
                 self.check_disk_space(log);
                 queue = locked(&self.queue);
                 continue;
@@ -282,16 +296,27 @@ impl Shared {
             if newest.is_some() || locked(&self.queue).is_closed {
                 return Ok(newest);
             }
-            // The deferred files may occupy the space that the log waits for.
-            free_deferred(log)?;
+            // Deferred files and discarded records may occupy the space that the log waits for.
+            self.free_space(log)?;
             self.check_disk_space(log);
+
+            // A new segment could take the room that the next compaction needs.
+            while log.due_compaction().is_some() && !locked(&self.queue).is_closed {
+                self.free_space(log)?;
+            }
             thread::sleep(RETRY_INTERVAL);
         }
     }
-}
 
-fn free_deferred(log: &mut Log) -> Result<(), Error> {
-    log.free_deferred(Instant::now()).map_err(Error::io("free a segment"))
+    /// Frees some space, briefly enough for the next batch.
+    fn free_space(&self, log: &mut Log) -> Result<(), Error> {
+        let now = Instant::now();
+        log.free_deferred(now).map_err(Error::io("free a segment"))?;
+
+        let discarded = std::mem::take(&mut locked(&self.queue).discarded);
+        log.discard(discarded);
+        log.compact_next(now).map_err(Error::io("compact a segment"))
+    }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

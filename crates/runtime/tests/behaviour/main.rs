@@ -18,6 +18,7 @@ mod origin;
 #[cfg(unix)]
 mod rewrite;
 mod secrets;
+mod starts;
 mod storage_ids;
 #[cfg(feature = "tls")]
 mod tls;

@@ -41,13 +41,13 @@ impl Disk {
     }
 
     /// Leaves room for this many further segments.
-    fn limit(&self, segments: usize) {
+    pub(super) fn limit(&self, segments: usize) {
         self.set_bytes_max(Some((self.segments().len() + segments) * SEGMENT_BYTES as usize));
     }
 }
 
 /// The distinct states that a power loss can leave at any of these moments.
-fn power_losses(history: &[Disk]) -> Vec<Disk> {
+pub(super) fn power_losses(history: &[Disk]) -> Vec<Disk> {
     let states = history.iter().flat_map(crash_states).map(|disk| (disk.files(), disk));
     states.collect::<BTreeMap<_, _>>().into_values().collect()
 }
@@ -103,7 +103,7 @@ impl Loss {
     fn check_without_file(&self, disk: &Disk) -> bool {
         match open(&disk.copy()) {
             Ok((_, records)) if records == expected(REWRITE) => return true,
-            // Only the file `identity` can tell that a log has lost its end.
+            // Only the files `identity` and `log-end` can tell that a log has lost its end.
             Ok(_) => assert!(disk.segments().iter().all(|name| *name < self.name)),
             Err(error) => assert_eq!(error, Error::Missing { file: self.name.clone() }),
         }

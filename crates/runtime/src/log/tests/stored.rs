@@ -34,12 +34,23 @@ fn unfinished_rewrites_of_releases_are_discarded() {
 
 #[test]
 fn record_kinds_keep_their_numbers() {
-    for kind in [Kind::Record, Kind::Checkpoint, Kind::Seal] {
+    for kind in [Kind::Record, Kind::Checkpoint, Kind::Seal, Kind::Discarded] {
         let number = match kind {
             Kind::Record => 1,
             Kind::Checkpoint => 2,
             Kind::Seal => 3,
+            Kind::Discarded => 4,
         };
         assert_eq!(kind as u8, number);
     }
+}
+
+#[test]
+fn compacted_log_of_release_opens_and_knows_its_end() {
+    let disk = load("compacted-0.2.0");
+    assert_eq!(compaction::needed_in(&disk), compaction::needed(1..=20));
+    assert_eq!(end::loss(&disk), None);
+
+    disk.remove(&disk.segments().pop().unwrap()).unwrap();
+    assert!(matches!(end::loss(&disk), Some(Error::Truncated { durable: Token(20), .. })));
 }
