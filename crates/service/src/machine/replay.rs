@@ -19,8 +19,8 @@
 //!
 //! # Invariant
 //!
-//! While the check is pending, the machine takes no snapshot and no baseline. So a build that fails
-//! it leaves nothing of its state behind, and the earlier build can start again.
+//! While the check is pending, the machine writes no snapshot and takes no baseline. So a build that
+//! fails it leaves nothing of its state behind, and the earlier build can start again.
 
 use std::collections::VecDeque;
 
@@ -201,7 +201,7 @@ impl StateMachine {
     /// Whether the state includes entries whose results the check has yet to confirm.
     pub(crate) fn is_unchecked(&self) -> bool {
         let replay = self.replay.borrow();
-        replay.is_pending && replay.starts.iter().all(|(start, _)| *start < self.applied)
+        replay.is_pending && replay.starts.front().is_some_and(|(start, _)| *start < self.applied)
     }
 
     /// Halts if the state after the entry `reached` contradicts the baseline. Call it before a later

@@ -4,7 +4,7 @@
 //! | state | event | next |
 //! |---|---|---|
 //! | none | a snapshot is due | *verifying*. The node's thread has encoded the state |
-//! | verifying | the verification job has decoded the state | *writing* |
+//! | verifying | the verification job has decoded the state, and no replay check is pending | *writing* |
 //! | verifying | the state does not decode | none; Raft keeps the log |
 //! | writing | the last part is taken | none |
 //! | any | a peer's snapshot arrives, or Raft rejects a part | none |
@@ -91,13 +91,10 @@ impl StateMachine {
 
     /// The next entries of the snapshot, and whether they are the last.
     pub(super) fn next_part(&mut self, is_first: bool) -> (Vec<Entry>, bool) {
-        // An unchecked state must not replace the entries from which the earlier build can rebuild it.
-        if self.replay.get_mut().is_pending() {
-            return (vec![Entry::NoSnapshot], true);
-        }
-
         let parts = match &mut self.outgoing {
             _ if is_first => self.begin_snapshot().map_err(|cause| (self.applied, cause)),
+            // An unchecked state must not replace the entries from which the earlier build rebuilds its own.
+            Some(Outgoing::Verifying { .. }) if self.replay.get_mut().is_pending() => Ok(()),
             Some(Outgoing::Verifying { index, job }) => {
                 let index = *index;
                 match job.poll() {

@@ -122,11 +122,18 @@ fn baseline_inside_batch_is_checked() {
 }
 
 #[test]
-fn unchecked_state_gets_no_snapshot() {
-    let mut log = replaying::<Capped>(1, baseline::<Plain>());
-    log.write(add(0, 50));
-    assert!(log.machine.is_unchecked());
-    assert_eq!(log.machine.next_chunk(true), Some((vec![Entry::NoSnapshot], true)));
+fn snapshot_waits_for_check() {
+    let writes_snapshot = |mut log: Log| {
+        log.write(add(0, 50));
+        assert!(log.machine.is_unchecked());
+        for is_first in [true, false] {
+            assert_eq!(log.machine.next_chunk(is_first), Some((Vec::new(), false)));
+        }
+        log.write(add(1, 5));
+        log.machine.next_chunk(false).is_some_and(|(entries, _)| !entries.is_empty())
+    };
+    assert!(writes_snapshot(replaying::<Plain>(2, baseline::<Plain>())));
+    assert!(!writes_snapshot(replaying::<Capped>(2, baseline::<Plain>())));
 }
 
 #[test]

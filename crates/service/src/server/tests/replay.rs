@@ -103,6 +103,19 @@ fn replay_is_checked_between_snapshots() {
 }
 
 #[test]
+fn stale_read_waits_for_check() {
+    let mut test = Test::new();
+    test.write_times(3);
+
+    // The replay stays short of a baseline that is far ahead.
+    let ahead = serde_json::json!({ "index": 1_000, "version": 1, "replies": [] });
+    let ahead = codec::decode_lenient(&codec::encode(&ahead).unwrap(), 9).unwrap();
+    test.cluster.running(NODE).unwrap().machine().replay.borrow_mut().expect(Some(ahead), None);
+    let read = test.call(NODE, Operation::ReadStale(count()));
+    assert_eq!(read, Err(Error::NotExecuted(Reason::Timeout)));
+}
+
+#[test]
 fn acceptance_covers_one_baseline() {
     let mut test = Test::new();
     test.write_times(3);
