@@ -5,7 +5,7 @@
 //! its session can show. If the key table is full, the write is logged without its command.
 //!
 //! Every call except a barrier waits until the minimum entry version is in force. In a restored
-//! or imported cluster, reads and proposals also wait for the first fencing token.
+//! or imported cluster, proposals also wait for the first fencing token.
 
 use raft_core::Raft;
 use replica::{ClusterChange, Plan, Rejection};
@@ -51,8 +51,9 @@ pub(super) fn plan(
 ) -> Plan<StateMachine> {
     let is_member = |node: &NodeId| raft.members().is_some_and(|it| it.ids().contains(node));
     match call {
-        Call::Barrier | Call::Propose(_) if tables.awaits_tokens() => Plan::Wait,
+        // A follower waits for its own state only if it plans a read too, however far it lags.
         Call::Barrier => Plan::Read,
+        Call::Propose(_) if tables.awaits_tokens() => Plan::Wait,
         _ if !tables.has_minimum_entry_version() => Plan::Wait,
         Call::Supports(node, version) => Plan::Write(Entry::Supports(*node, *version)),
         Call::Promote(node) | Call::Propose(Action::Address(node, _)) if !is_member(node) => {

@@ -398,6 +398,10 @@ impl Server {
                 None if task.query.is_some() && self.comparisons.is_fenced() => {
                     Err(Error::NotExecuted(Reason::Diverged))
                 }
+                // The query would see a `Context::index` that the old cluster may have passed.
+                None if task.query.is_some() && self.replica.machine().tables().awaits_tokens() => {
+                    return self.pause(number, cx.now() + RETRY_DELAY);
+                }
                 None => {
                     let machine = self.replica.machine();
                     Ok(task.query.as_ref().map_or_else(Bytes::default, |query| query.0(machine)))

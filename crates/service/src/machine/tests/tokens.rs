@@ -32,9 +32,8 @@ fn nothing_runs_before_first_token() {
     log.time = Time::from_millis(60_000);
     log.apply(Action::EntryVersion(ENTRY_VERSION_MIN));
     assert_eq!(log.sum(), 1_000, "the timer waits");
-    for call in [Call::Barrier, Call::Propose(Action::Write(add(1, 1)))] {
-        assert!(matches!(log.machine.plan(&call, log.time, &raft), Plan::Wait));
-    }
+    let write = Call::Propose(Action::Write(add(1, 1)));
+    assert!(matches!(log.machine.plan(&write, log.time, &raft), Plan::Wait));
 
     log.apply(Action::FirstToken(1_000));
     log.apply(Action::Tick);

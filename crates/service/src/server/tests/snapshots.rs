@@ -107,6 +107,24 @@ fn restored_nodes_agree_on_tokens_despite_their_clocks() {
 }
 
 #[test]
+fn read_at_node_that_has_only_its_backup_sees_later_writes() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut test = Test::configured(backup(file.path(), 5));
+    test.cluster.partition(&[IDS[2]]);
+    assert_eq!(test.call(IDS[0], increment(false)), Ok(6));
+
+    let lagging = test.cluster.running(IDS[2]).unwrap();
+    assert!(lagging.machine().tables().awaits_tokens());
+    let raft = lagging.replica.raft();
+    let plan = replica::Machine::plan(lagging.machine(), &Call::Barrier, Time::ZERO, raft);
+    assert!(matches!(plan, replica::Plan::Read), "otherwise the leader would answer it");
+
+    let read = test.begin(IDS[2], Operation::Read(count()));
+    test.cluster.heal();
+    assert_eq!(test.finish(read), Ok(6));
+}
+
+#[test]
 fn interrupted_restore_requires_same_backup() {
     let [first, second] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
     let (first, second) = (backup(first.path(), 5), backup(second.path(), 6));
