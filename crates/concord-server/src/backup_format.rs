@@ -1,7 +1,8 @@
 //! The backup file format: RESP commands that recreate all keys, followed by a checksum.
 //!
 //! The first command is `PING concord:cluster=ID`, with 16 hexadecimal digits, unless the cluster had
-//! no ID yet or a release before 0.2.0 wrote the file.
+//! no ID yet or a release before 0.2.0 wrote the file. `PING concord:revision=N` follows, unless such a
+//! release wrote or served the backup: no fencing token until then exceeds that decimal number.
 //!
 //! The last command is an `ECHO` whose text has the CRC-32 (IEEE 802.3, eight hexadecimal digits)
 //! and the number of all preceding bytes:
@@ -23,10 +24,25 @@ const END: &str = "end of backup after";
 const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 
 const CLUSTER_NOTE: &str = "concord:cluster=";
+const REVISION_NOTE: &str = "concord:revision=";
 
 /// Encodes the first command, which names the cluster.
 pub(crate) fn cluster_note(cluster: NonZeroU64) -> Vec<u8> {
-    let text = format!("{CLUSTER_NOTE}{cluster:016x}");
+    note(&format!("{CLUSTER_NOTE}{cluster:016x}"))
+}
+
+/// Encodes the command that records the revision.
+pub(crate) fn revision_note(revision: u64) -> Vec<u8> {
+    note(&format!("{REVISION_NOTE}{revision}"))
+}
+
+/// The revision in a [`revision_note`].
+pub(crate) fn revision_of(command: &[&[u8]]) -> Option<u64> {
+    let [b"PING", note] = command else { return None };
+    str::from_utf8(note).ok()?.strip_prefix(REVISION_NOTE)?.parse().ok()
+}
+
+fn note(text: &str) -> Vec<u8> {
     format!("*2\r\n$4\r\nPING\r\n${}\r\n{text}\r\n", text.len()).into_bytes()
 }
 
@@ -187,6 +203,15 @@ mod tests {
         let file = [&commands[..], &end(&text(commands.len() as u64, None))].concat();
         assert_eq!((cluster_of(&file[..]), read(&file).unwrap()), (cluster, 2));
         assert_eq!(cluster_of(&backup(true)[..]), None);
+    }
+
+    /// Backups have these bytes. Never regenerate them.
+    #[test]
+    fn revision_note_keeps_its_format() {
+        let note = b"*2\r\n$4\r\nPING\r\n$21\r\nconcord:revision=4711\r\n";
+        assert_eq!(revision_note(4711), note);
+        let command = next_command(&mut &note[..]).unwrap().unwrap();
+        assert_eq!(revision_of(&command.args()), Some(4711));
     }
 
     #[test]

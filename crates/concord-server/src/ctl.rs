@@ -13,6 +13,7 @@ pub(crate) mod error_reply;
 mod forced_recovery;
 pub(crate) mod identity;
 mod import;
+mod load;
 mod members;
 pub(crate) mod release;
 mod restore;
@@ -118,6 +119,8 @@ enum Action {
         file: PathBuf,
     },
     /// Restores a backup into an empty cluster. If interrupted, run it again.
+    ///
+    /// Other clients get the error LOADING until it has ended.
     Restore {
         /// Backup file. It is read several times, so it cannot be a pipe.
         file: PathBuf,

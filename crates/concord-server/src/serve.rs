@@ -8,6 +8,7 @@ mod join;
 mod listener;
 mod local;
 mod member;
+mod memory;
 mod notices;
 mod passwords;
 mod peers;
@@ -140,7 +141,8 @@ pub struct Serve {
     #[arg(long, value_name = "CLIENTS", default_value_t = 10_000)]
     clients_max: usize,
     /// Memory limit for the keys, such as 2G or 512Mi. Above it, writes are rejected; reads and DEL
-    /// still work. Use the same value on every node. [default: no limit]
+    /// still work. Use the same value on every node; 0 means no limit. [default: a quarter of the
+    /// memory that the process may use; none in a cluster founded before 0.2.0]
     #[arg(long, value_name = "BYTES", value_parser = units::bytes)]
     memory_max: Option<usize>,
     /// Eviction policy at the memory limit, for caches.
@@ -171,6 +173,9 @@ pub struct Serve {
     /// The number of entries between snapshots, for tests.
     #[arg(long, hide = true, value_name = "ENTRIES")]
     snapshot_entries: Option<u64>,
+    /// The number of nodes that share this machine's memory.
+    #[arg(long, hide = true, value_name = "NODES", default_value_t = 1, conflicts_with = "local")]
+    memory_shares: u32,
     /// Exit when standard input closes, which means that the parent process has exited.
     #[arg(long, hide = true)]
     until_eof: bool,
@@ -415,7 +420,11 @@ impl Serve {
             .allow_membership_changes()
             .outcome_timeout(Duration::from_secs(1).max(2 * timeout));
 
-        let mut node = NodeConfig::new(raft).memory_max(self.memory_max.unwrap_or_default());
+        let default_bytes = memory::default_limit_bytes(self.memory_shares);
+        let mut node = NodeConfig::new(raft).default_memory_max(default_bytes);
+        if let Some(bytes) = self.memory_max {
+            node = node.memory_max(bytes);
+        }
         node = node.eviction(self.memory_policy).comparison_interval(self.compare_interval);
         // A request must outlast an election.
         node = node.request_timeout(Duration::from_secs(4).max(4 * timeout));

@@ -12,3 +12,12 @@ pub const OUT_OF_REACH: &str = "Out of reach: ";
 
 /// The whole reply at the connection limit, as in Redis.
 pub const TOO_MANY_CLIENTS: &str = "ERR max number of clients reached";
+
+/// The whole reply to `CLUSTER LOAD` in a cluster that has other keys.
+pub const NOT_EMPTY: &str = redis_commands::internal::NOT_EMPTY;
+
+/// The key that marks an unfinished import.
+pub const IMPORT_MARKER: &str = redis_commands::internal::IMPORT_MARKER;
+
+/// The argument of `CLUSTER LOADER` for a client that owns no load.
+pub const GUEST: u64 = redis_commands::internal::GUEST;

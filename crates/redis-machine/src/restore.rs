@@ -104,7 +104,7 @@ type Sink<'a, E> = &'a mut dyn FnMut(&[&[u8]]) -> Result<(), E>;
 impl Restore {
     /// The key with which the caller marks an unfinished restore. [`read`](Self::read) skips it: if
     /// the backup has one, the caller sets it last.
-    pub const MARKER: &str = "concord:restore";
+    pub const MARKER: &str = redis_commands::internal::RESTORE_MARKER;
 
     /// Reads the next request of the backup, and passes the requests to send to `send`.
     ///

@@ -19,11 +19,14 @@ use runtime::AtomicFile;
 
 use super::client::{Client, info};
 use super::destination::Destination;
+use super::error_reply::Code;
 use super::members::members;
 use super::retry::{PAUSE, request_with_retries};
 use super::router::Router;
 use super::{identity, status};
-use crate::backup_format::{cluster_note, each_command, next_command, trailer};
+use crate::backup_format::{
+    cluster_note, each_command, next_command, revision_note, revision_of, trailer,
+};
 use crate::program;
 use crate::say::{log, say};
 
@@ -119,7 +122,12 @@ pub(super) fn write(node: &mut Client, destination: &Destination) -> io::Result<
         Err(error) if error.kind() == ErrorKind::Unsupported => None,
         result => result?,
     };
-    write_parts(destination, cluster, &mut || node.request(&["BACKUP", "NEXT"]))
+    let revision = match node.request_text(&["BACKUP", "REVISION"]) {
+        // A release before 0.2.0 lacks the subcommand.
+        Err(error) if Code::of(&error) == Some(Code::Generic) => None,
+        result => Some(result?.parse().map_err(Error::other)?),
+    };
+    write_parts(destination, cluster, revision, &mut || node.request(&["BACKUP", "NEXT"]))
 }
 
 /// Writes the keys of a state machine, and returns the backup's length in bytes.
@@ -129,7 +137,11 @@ pub(super) fn write_machine(
     destination: &Destination,
 ) -> io::Result<u64> {
     let mut snapshot = machine.snapshot();
-    write_parts(destination, cluster, &mut || Ok(snapshot.next_requests()))
+    if let Some(error) = snapshot.loading() {
+        return Err(Error::other(error));
+    }
+    let revision = Some(snapshot.revision());
+    write_parts(destination, cluster, revision, &mut || Ok(snapshot.next_requests()))
 }
 
 /// Prints a line about a finished backup, but never into the backup itself.
@@ -158,10 +170,11 @@ fn is_standard_output(path: &Path) -> bool {
 fn write_parts(
     destination: &Destination,
     cluster: Option<NonZeroU64>,
+    revision: Option<u64>,
     parts: Parts<'_>,
 ) -> io::Result<u64> {
-    let mut note = cluster.map(cluster_note);
-    let parts = &mut || note.take().map_or_else(&mut *parts, |note| Ok(Some(note)));
+    let mut notes = cluster.map(cluster_note).into_iter().chain(revision.map(revision_note));
+    let parts = &mut || notes.next().map_or_else(&mut *parts, |note| Ok(Some(note)));
     if is_standard_output(&destination.file) {
         return write_with_trailer(parts, &mut io::stdout().lock());
     }
@@ -222,6 +235,8 @@ fn half_restored() -> Error {
 /// A backup whose length and checksum are correct.
 pub(super) struct Verified {
     pub(super) commands: u64,
+    /// The revision that the backup records, or zero.
+    pub(super) revision: u64,
     /// The text of the last command.
     pub(super) end: String,
     /// The marker of an unfinished restore. Earlier releases wrote backups that contain one.
@@ -246,8 +261,13 @@ pub(super) fn verify(
     visit: &mut dyn FnMut(&[&[u8]]),
 ) -> io::Result<Verified> {
     let mut commands = 0;
+    let mut revision = 0;
     let mut found = None;
     let end = each_command(&mut file, &mut |command| {
+        if let Some(recorded) = revision_of(command) {
+            revision = recorded;
+            return Ok(());
+        }
         commands += 1;
         if let Some(text) = marker(command) {
             found = Some(text.to_vec());
@@ -255,7 +275,7 @@ pub(super) fn verify(
         visit(command);
         Ok(())
     })?;
-    Ok(Verified { commands, end, marker: found })
+    Ok(Verified { commands, revision, end, marker: found })
 }
 
 /// Opens a file, a pipe or standard input, to read it once.

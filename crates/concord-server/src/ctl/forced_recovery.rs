@@ -2,17 +2,19 @@
 //! an entry.
 //!
 //! It edits the data directory of a stopped node, because there is no leader to execute a command.
-//! `raft_core::forced_recovery::ForcedRecovery` documents the rules.
+//! `raft_core::forced_recovery::ForcedRecovery` documents the rules. The new configuration is followed
+//! by an entry that raises the fencing tokens above those of the lost entries.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use raft_core::forced_recovery::ForcedRecovery;
-use raft_core::{Config, Index, Members, Position};
-use redis_machine::Node;
+use raft_core::{Batch, Config, Index, Members, Position};
+use redis_machine::{Command, Node};
 use runtime::StoppedLog;
-use transport::{NodeId, Process, Stored};
+use transport::{NodeId, Process, Stored, Time};
 
 use super::{stopped, volume};
 use crate::exit::{BadInput, Ending};
@@ -79,7 +81,8 @@ pub(super) fn run(
     say!("{}: a copy of the original data directory", copy.display());
 
     let lost_voters = recovery.loss().lost_voters.clone();
-    let records: Vec<Stored<Record>> = recovery.accept_loss(log.newest());
+    let mut records: Vec<Stored<Record>> = recovery.accept_loss(log.newest());
+    records.push(raise_tokens(&records, end.index));
     log.append(&records).map_err(|error| dir_error(&error))?;
     let mut abandoned = lost_voters;
     abandoned.extend(lost.iter().copied().map(NodeId));
@@ -97,6 +100,20 @@ pub(super) fn run(
     Ok(Ending::Holds)
 }
 
+/// The record after those of a recovery, which keeps fencing tokens rising. Before the recovery, the
+/// log ended at `end`.
+fn raise_tokens(recovery: &[Stored<Record>], end: Index) -> Stored<Record> {
+    let Some(Stored { token, record: Record::Members { position, .. } }) = recovery.last() else {
+        unreachable!("a forced recovery ends with its configuration");
+    };
+    let wall = Time::ZERO + SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let dropped = end.next().0 - position.index.0;
+    let command = Command::raise_revision(replica::first_token(end.0, wall), dropped);
+
+    let batch = Batch::commands(position.term, position.index.next(), [command]);
+    Stored { token: token.next(), record: Record::Append(batch.expect("one command")) }
+}
+
 /// The data directory of the first node, if `data` belongs to `serve --local`.
 fn node_of_local(data: &Path) -> Option<PathBuf> {
     let node = data.join("1");
@@ -108,7 +125,7 @@ fn node_of_local(data: &Path) -> Option<PathBuf> {
 fn explain(
     log: &StoppedLog,
     last: Position,
-    recovery: &ForcedRecovery<redis_machine::Command>,
+    recovery: &ForcedRecovery<Command>,
     dropped: Option<&str>,
 ) {
     let (node, loss) = (log.node().0, recovery.loss());

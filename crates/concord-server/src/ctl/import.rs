@@ -7,15 +7,17 @@
 //! | verify | the source | read each key again, and compare every element and the deadline |
 //! | extra keys | the cluster | report the keys that the source lacks; not with `--replace` |
 //!
-//! The key [`MARKER`] names the source until the last pass has ended. An import with `--replace`
-//! needs no marker. Without that option:
+//! In a cluster that was empty, the key [`MARKER`] names the source until the last pass has ended.
+//! Meanwhile other clients get `LOADING`: see [`load`].
 //!
-//! | marker | other keys | action |
-//! |---|---|---|
-//! | absent | none | set the marker, and run all passes |
-//! | absent | some | reject |
-//! | of this source | any | run all passes |
-//! | of another source | any | reject |
+//! | marker | other keys | action | with `--replace` |
+//! |---|---|---|---|
+//! | absent | none | set the marker, run all passes, delete the marker | the same |
+//! | absent | some | reject | run the passes beside the other clients |
+//! | of this source | any | as in the first row | run the passes, delete the marker |
+//! | of another source | any | reject | run the passes, delete the marker |
+//!
+//! An import with `--replace` stays a guest, so that several can overlap.
 //!
 //! Invariants:
 //!
@@ -39,9 +41,11 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 
+use redis_machine::phrases::NOT_EMPTY;
+
 use super::access::Access;
 use super::client::Client;
-use super::retry;
+use super::{load, retry};
 use crate::exit::{BadInput, Ending};
 use crate::password::Secret;
 use crate::program;
@@ -52,7 +56,7 @@ use source::{Source, is_concord};
 use target::{Pass, Target};
 use url::Url;
 
-pub(super) const MARKER: &str = "concord:import";
+pub(super) const MARKER: &str = redis_machine::phrases::IMPORT_MARKER;
 /// The list in which `redis_machine::Restore` assembles a huge element. A failure leaves it behind.
 const CHUNKS: &[u8] = b"concord:restore:arguments";
 /// How far the clocks of the source and the cluster may differ. Deadlines are Unix times.
@@ -63,7 +67,8 @@ const EXPIRY_MARGIN_MS: i64 = 2 * SKEW_MAX_MS;
 /// Copies all keys and functions from a running Redis or Valkey server.
 ///
 /// Stop the writers of that server first. The copy is verified, and each key that is missing or
-/// differs is reported. If interrupted, run the command again.
+/// differs is reported. If interrupted, run the command again. In a cluster that was empty, other
+/// clients get the error LOADING until the import has ended.
 #[derive(clap::Args, Debug)]
 #[command(after_help = program::fill("\
 Examples:
@@ -86,6 +91,17 @@ pub(super) struct Import {
     replace: bool,
 }
 
+/// What the cluster holds before an import.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Contents {
+    Empty,
+    /// Keys, but no marker.
+    Live,
+    /// The marker of an unfinished import from this source.
+    OwnImport,
+    OtherImport,
+}
+
 /// An import in progress.
 struct Run {
     source: Source,
@@ -105,9 +121,9 @@ impl Import {
         let target = Target::new(Server::new(client, None)?, staging);
         let mut run = Run { source, target, progress: Progress::new(), failed: BTreeSet::new() };
 
-        let is_repeated = self.admit(&mut run, &name);
-        let is_repeated = is_repeated.map_err(|error| BadInput::at("import", error))?;
-        run.run_passes(&name, self.replace, is_repeated).map_err(|error| {
+        let contents = self.admit(&mut run, &name);
+        let contents = contents.map_err(|error| BadInput::at("import", error))?;
+        run.run_passes(&name, self.replace, contents).map_err(|error| {
             let hint = "The import is incomplete: remove the cause, and run the same command again";
             BadInput::at("import", format_args!("{error}\n{hint}"))
         })
@@ -131,9 +147,8 @@ impl Import {
         Ok(Source::new(Server::new(client, Some(name))?, url.database)?)
     }
 
-    /// Decides whether the import may start, without writing. Returns whether an earlier import was
-    /// interrupted.
-    fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
+    /// Decides whether the import may start, without writing.
+    fn admit(&self, run: &mut Run, name: &str) -> io::Result<Contents> {
         let reject = |text: String| Err(io::Error::other(text));
 
         // If `--server` was omitted by mistake, the target may be the source server itself, and
@@ -171,6 +186,7 @@ impl Import {
             ));
         }
 
+        load::enter_as_guest(target.client())?;
         let (mut marker, mut keys) = (String::new(), 0);
         with_retries(&mut || {
             marker = target.request(&[b"GET", MARKER.as_bytes()])?.lossy();
@@ -191,9 +207,14 @@ impl Import {
             ));
         }
 
-        let is_repeated = marker == name;
-        if self.replace || is_repeated || keys == 0 {
-            return Ok(is_repeated);
+        let contents = match marker.as_str() {
+            "" if keys == 0 => Contents::Empty,
+            "" => Contents::Live,
+            source if source == name => Contents::OwnImport,
+            _ => Contents::OtherImport,
+        };
+        if self.replace || matches!(contents, Contents::Empty | Contents::OwnImport) {
+            return Ok(contents);
         }
         let hint = "add --replace to overwrite keys with the same names, or delete all keys \
                     first, with FLUSHALL at the node of --server";
@@ -205,13 +226,9 @@ impl Import {
 }
 
 impl Run {
-    fn run_passes(&mut self, name: &str, replaces: bool, is_repeated: bool) -> io::Result<Ending> {
-        self.warn_of_memory(replaces && !is_repeated)?;
-
-        let marker = MARKER.as_bytes();
-        if !replaces {
-            self.execute(&[b"SET", marker, name.as_bytes()])?;
-        }
+    fn run_passes(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<Ending> {
+        self.begin_load(name, replaces, contents)?;
+        self.warn_of_memory(replaces && contents != Contents::OwnImport)?;
 
         let (mut libraries, mut libraries_failed) = (0, 0);
         with_retries(&mut || {
@@ -227,8 +244,8 @@ impl Run {
             self.report_extra_keys()?;
         }
 
-        if !replaces || is_repeated {
-            self.execute(&[b"DEL", marker])?;
+        if contents != Contents::Live {
+            self.execute(&[b"DEL", MARKER.as_bytes()])?;
         }
 
         self.progress.clear();
@@ -243,6 +260,21 @@ impl Run {
             self.failed.len()
         );
         Ok(Ending::Violated)
+    }
+
+    /// Keeps the other clients out, unless the import runs beside live keys.
+    fn begin_load(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<()> {
+        let client = self.target.server.client();
+        if !replaces {
+            load::enter_as_owner(client)?;
+        } else if contents != Contents::Empty {
+            return Ok(());
+        }
+        match load::begin(client, MARKER, name, 0) {
+            // A client or another import has just written the first key.
+            Err(error) if replaces && error.to_string() == NOT_EMPTY => Ok(()),
+            outcome => outcome,
+        }
     }
 
     /// Copies or verifies every key of the source, and returns the number of successes.

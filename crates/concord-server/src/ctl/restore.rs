@@ -1,7 +1,7 @@
 //! `concord ctl restore`: writes a backup into an empty cluster.
 //!
 //! The key [`Restore::MARKER`] exists until the restore is complete, and holds the text of the
-//! backup's last command.
+//! backup's last command. Meanwhile other clients get `LOADING`: see [`load`].
 //!
 //! | marker | other keys | action |
 //! |---|---|---|
@@ -11,7 +11,8 @@
 //! | of another backup | any | reject |
 //!
 //! Under a memory limit, a [dry run](RestoreDryRun) precedes the first write. A backup that
-//! contains a marker is itself incomplete, so that marker replaces ours at the end.
+//! contains a marker is itself incomplete, so that marker replaces ours at the end, and the load
+//! continues.
 
 use std::fs::File;
 use std::io::{self, BufReader, Error, Read, Seek};
@@ -20,9 +21,11 @@ use std::time::Instant;
 
 use indicatif::ProgressBar;
 use redis_machine::{Restore, RestoreDryRun, RestorePlan, RestoreScan};
+use transport::Time;
 
 use super::backup::{self, Verified};
 use super::client::{Client, Reply, encode, info};
+use super::load;
 use super::retry::{PAUSE, TIMEOUT, request_with_retries};
 use crate::backup_format::{Sink, each_command};
 use crate::exit::BadInput;
@@ -43,6 +46,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
     let backup = Backup::open(file, &mut scan).map_err(file_error)?;
 
     client.extend_timeouts().map_err(file_error)?;
+    load::enter_as_guest(client).map_err(file_error)?;
     let marker = client.request_text(&["GET", Restore::MARKER]).map_err(file_error)?;
     admit(client, &marker, &backup.verified).map_err(|error| BadInput::at("restore", error))?;
     let restore = scan.finish(!marker.is_empty());
@@ -50,6 +54,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
     let plan = limit_bytes.map(|limit_bytes| backup.plan(&restore, limit_bytes));
     let plan = plan.transpose().map_err(file_error)?;
 
+    begin(client, &backup.verified).map_err(|error| BadInput::at("restore", error))?;
     write(client, &backup, &restore, plan, !marker.is_empty()).map_err(|error| {
         let hint = "The restore is incomplete: remove the cause, and run the same command again";
         BadInput::at(file.display(), format_args!("{error}\n{hint}"))
@@ -60,7 +65,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
     backup.verified.warn_if_partial(file);
     if backup.verified.marker.is_some() {
         log!(
-            "The cluster has that key again: finish that restore, or delete the key to accept the data."
+            "The cluster has that key again, and clients get LOADING: finish that restore, or delete the key to accept the data."
         );
     }
     Ok(())
@@ -82,6 +87,18 @@ fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<(
         )));
     }
     Ok(())
+}
+
+/// Sets the marker, and raises the fencing tokens above those of the backup's cluster.
+fn begin(client: &mut Client, verified: &Verified) -> io::Result<()> {
+    // The clock of a node is more likely to be right than that of the operator's machine.
+    let time = client.pipeline(b"*1\r\n$4\r\nTIME\r\n", 1)?.pop().unwrap_or_default();
+    let wall_ms = time.time_ms().and_then(|ms| u64::try_from(ms).ok());
+    let wall_ms = wall_ms.ok_or_else(|| Error::other("TIME: unexpected reply"))?;
+    let first_token = replica::first_token(verified.revision, Time::from_millis(wall_ms));
+
+    load::enter_as_owner(client)?;
+    load::begin(client, Restore::MARKER, &verified.end, first_token)
 }
 
 impl Backup {
@@ -193,10 +210,7 @@ fn write(
     plan: Option<RestorePlan>,
     is_repeated: bool,
 ) -> io::Result<()> {
-    let set_marker = ["SET", Restore::MARKER, &backup.verified.end];
-    if !is_repeated {
-        client.request(&set_marker)?;
-    } else if plan.is_some() {
+    if is_repeated && plan.is_some() {
         // The plan assumes an empty cluster, and the earlier attempt may have filled it.
         backup.send(client, restore, &|_, request| request[0] == b"DEL")?;
     }
@@ -210,13 +224,11 @@ fn write(
 
     if evicted_keys(client)? != evicted_before {
         // The marker itself may have been evicted.
-        client.request(&set_marker)?;
-        return Err(Error::other(
-            "keys were evicted during the restore: stop the other clients, or raise the memory limit",
-        ));
+        client.request(&["SET", Restore::MARKER, &backup.verified.end])?;
+        return Err(Error::other("keys were evicted during the restore: raise the memory limit"));
     }
     if older_marker.is_none() {
-        client.request(&["DEL", Restore::MARKER])?;
+        request_with_retries(client, &["DEL", Restore::MARKER])?;
     }
     Ok(())
 }

@@ -90,6 +90,9 @@ pub(super) fn run(
     let markers =
         [(redis_machine::Restore::MARKER, "a restore"), (super::import::MARKER, "an import")];
     let partial = markers.into_iter().find(|&(key, _)| exists(key));
+    // The marker of a load may have been evicted.
+    let is_loading = info(client)?.get("loading").is_some_and(|flag| flag == "1");
+    let partial = partial.map(|(_, work)| work).or(is_loading.then_some("a restore or an import"));
     let mut is_healthy = has_leader && !is_removed && partial.is_none();
     let cluster_id = super::identity::of(client).ok().flatten().map(|id| format!("{id:016x}"));
 
@@ -132,7 +135,7 @@ pub(super) fn run(
         let node = queried.unwrap_or_default();
         say!("the queried server, node {node}, was removed: query another one");
     }
-    if let Some((_, work)) = partial {
+    if let Some(work) = partial {
         say!("{work} is under way, or was interrupted: keys are missing until it has run again");
     }
     if !has_leader {

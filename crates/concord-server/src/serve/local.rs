@@ -136,6 +136,7 @@ fn node_command(serve: &Serve, id: u32, count: u32) -> Result<Command, BadInput>
     command.args(["--step-limit", &serve.step_limit.as_secs_f64().to_string()]);
     command.args(["--election-timeout", &serve.election_timeout.as_secs_f64().to_string()]);
     command.args(["--compare-interval", &serve.compare_interval.as_secs_f64().to_string()]);
+    command.args(["--memory-shares", &count.to_string()]);
     if let Some(bytes) = serve.memory_max {
         command.args(["--memory-max", &bytes.to_string()]);
         command.args(["--memory-policy", serve.memory_policy.name()]);

@@ -37,8 +37,7 @@ pub(super) fn bytes(text: &str) -> Result<usize, String> {
     };
     let number: u64 = digits.parse().map_err(|_| EXPECTED)?;
     let bytes = number.checked_mul(1 << shift).and_then(|bytes| usize::try_from(bytes).ok());
-    let bytes = bytes.filter(|&bytes| bytes > 0);
-    bytes.ok_or_else(|| "the size must be above 0 and fit the address space".into())
+    bytes.ok_or_else(|| "the size must fit the address space".into())
 }
 
 #[cfg(test)]
@@ -50,7 +49,7 @@ mod tests {
         for text in ["512M", "512m", "512Mi", "512MiB", "512mb", "524288Ki", "536870912"] {
             assert_eq!(bytes(text), Ok(512 << 20), "{text}");
         }
-        for text in ["", "M", "0", "-1", "1.5G", "1ib", "1MM", "1 G", "99999999999T", "1é"] {
+        for text in ["", "M", "-1", "1.5G", "1ib", "1MM", "1 G", "99999999999T", "1é"] {
             assert!(bytes(text).is_err(), "{text}");
         }
     }

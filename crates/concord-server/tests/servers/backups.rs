@@ -16,7 +16,10 @@ struct Store {
 
 impl Store {
     fn start(options: &[&str]) -> Self {
-        let site = Site::new();
+        Self::start_in(Site::new(), options)
+    }
+
+    fn start_in(site: Site, options: &[&str]) -> Self {
         let node = site.single(options);
         node.wait("+OK", |node| node.request("CONFIG SET script-max-steps 50000000"));
         let client = wait_for("a node", || Client::connect(site.ports[0]));
@@ -208,6 +211,87 @@ fn partial_backup_restores_with_its_marker() {
     store.shell("ctl restore half").expect(0, &["2 keys", "may lack keys"]);
     assert_eq!(store.client.run("GET concord:restore").text(), "older");
     store.shell("ctl status").expect(1, &["was interrupted"]);
+
+    assert!(store.node.request("GET k").starts_with("-LOADING"));
+    store.client.run("DEL concord:restore");
+    assert_eq!(store.client.run("GET k").text(), "v");
+}
+
+#[test]
+fn interrupted_restore_keeps_clients_out_until_it_ends() {
+    let mut store = Store::start(&[]);
+    store.fill(3);
+    store.shell("ctl backup file").expect(0, &[]);
+    let backup = fs::read_to_string(store.site.path().join("file")).expect("a backup");
+    let end = backup.lines().next_back().expect("a trailer");
+
+    // This connection is an attempt that stalls after its first key.
+    store.client.run("FLUSHALL; CLUSTER LOADER 7");
+    store.client.ask(&[b"CLUSTER", b"LOAD", b"concord:restore", end.as_bytes(), b"0"]);
+    store.client.run("SET 0 partial");
+    for command in ["GET 0", "INCR 1", "WATCH 0", "BLPOP list 0", "XREAD BLOCK 0 STREAMS s $"] {
+        let reply = store.node.request(command);
+        assert!(reply.starts_with("-LOADING a restore"), "{command}: {reply}");
+    }
+    assert!(store.node.request("INFO").contains("loading:1\r"));
+
+    store.shell("ctl restore file").expect(0, &["3 keys"]);
+    let late = store.client.call(&[b"SET", b"0", b"late"]);
+    assert!(format!("{late:?}").contains("has ended this load"), "{late:?}");
+    assert_eq!(store.node.request("STRLEN 0"), ":3000");
+}
+
+#[test]
+fn fencing_tokens_rise_after_restore_and_forced_recovery() {
+    let token = |store: &mut Store| -> u64 {
+        store.client.run("SET lock owner");
+        store.client.run("OBJECT REVISION lock").text().parse().expect("a token")
+    };
+    let restore = |from: &Store| {
+        let store = Store::start(&[]);
+        let file = from.site.path().join("file");
+        store.shell(&format!("ctl restore '{}'", file.display())).expect(0, &[]);
+        store
+    };
+
+    // The wall clock covers the tokens that were issued after the backup.
+    let mut first = Store::start(&[]);
+    first.shell("ctl backup file").expect(0, &[]);
+    first.fill(50);
+    let lost = token(&mut first);
+    let mut second = restore(&first);
+    assert!((lost + 1..10_u64.pow(14)).contains(&token(&mut second)));
+
+    // The recorded revision covers tokens that are ahead of the clock.
+    second.client.run("FLUSHALL; CLUSTER LOADER 0; CLUSTER LOAD concord:restore x 99500000000000");
+    second.client.run("DEL concord:restore");
+    let recorded = token(&mut second);
+    second.shell("ctl backup file").expect(0, &[]);
+    assert!(token(&mut restore(&second)) > recorded);
+
+    // A copy of the directory stands for a survivor that lacks the last entries.
+    first.shell("cp -R 1 survivor").expect(0, &[]);
+    first.fill(50);
+    let highest = token(&mut first);
+    first.shell("ctl rescue survivor --accept-loss").expect(0, &[]);
+    let Store { node, site, .. } = first;
+    drop(node);
+    fs::remove_dir_all(site.data(1)).expect("a directory");
+    fs::rename(site.path().join("survivor"), site.data(1)).expect("a directory");
+    let mut rescued = Store::start_in(site, &[]);
+    assert_eq!(rescued.client.run("OBJECT REVISION lock").text(), lost.to_string());
+    assert!(token(&mut rescued) > highest);
+}
+
+#[test]
+fn new_cluster_has_default_memory_limit() {
+    let limit = |options: &[&str]| -> u64 {
+        let reply = Store::start(options).client.run("CONFIG GET maxmemory");
+        reply.list()[1].text().parse().expect("a size")
+    };
+    let default = limit(&[]);
+    assert!((1..default).contains(&limit(&["--memory-shares", "1000"])));
+    assert_eq!([limit(&["--memory-max", "1M"]), limit(&["--memory-max", "0"])], [1 << 20, 0]);
 }
 
 #[test]

@@ -191,7 +191,7 @@ fn verification_reports_every_kind_of_difference() {
          RPUSH list a b; SADD set a b; SADD more a; HSET hash f 1; ZADD scores 0.1 a",
     );
 
-    let changes = "SET string 2; DEL type lost; SADD type 1; EXPIRE mortal 1000; PERSIST immortal;
+    let changes = "CLUSTER LOADER 0; SET string 2; DEL type lost; SADD type 1; EXPIRE mortal 1000; PERSIST immortal;
          LSET list 1 c; SREM set b; SADD set c; SADD more b; HSET hash f 2; SET extra 1;
          ZADD scores 0.10000000000000002 a; DEL entries; XADD entries 1-1 f w; XSETID last 2-0;
          XGROUP SETID groups g 0; XGROUP CREATECONSUMER consumers g d;
@@ -250,13 +250,42 @@ fn interrupted_import_leaves_no_partial_key() {
     });
 
     pair.import_from(&url(port), &[]).expect(2, &["run the same command again"]);
+    let reply = pair.target.call(&[b"EXISTS", b"list"]);
+    assert!(format!("{reply:?}").contains("LOADING an import"), "{reply:?}");
+    let file = pair.site.path().join("backup");
+    let backup = crate::harness::ctl(pair.target_port, &["backup", file.to_str().expect("a path")]);
+    backup.expect(2, &["LOADING an import"]);
+
     // The marker and the staging key.
+    pair.target.run("CLUSTER LOADER 0");
     assert_eq!(pair.target.run("KEYS concord:import*").list().len(), 2);
     assert_eq!(pair.target.run("EXISTS list").text(), "0");
 
     pair.import(&[]).expect(2, &[&format!("an import from 127.0.0.1:{port}/0 was interrupted")]);
     pair.import_from(&url(port), &[]).expect(0, &["1 keys"]);
+    pair.target.run("RESET");
     assert_all_copied(&mut pair);
+}
+
+#[test]
+fn replace_keeps_clients_out_only_of_empty_cluster() {
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("SET key 1");
+    for expected in ["LOADING", "\"1\""] {
+        let (sender, replies) = std::sync::mpsc::channel();
+        let target_port = pair.target_port;
+        let port = relay(pair.source_port, None, move |requests| {
+            if requests.contains("SCAN") {
+                let mut client = Client::connect(target_port).expect("a server");
+                sender.send(client.call(&[b"GET", b"key"])).expect("the test waits");
+            }
+            Action::Forward
+        });
+        pair.import_from(&url(port), &["--replace"]).expect(0, &["1 keys"]);
+        let reply = replies.recv().expect("a scan");
+        assert!(format!("{reply:?}").contains(expected), "{reply:?}");
+        assert_eq!(pair.target.run("DBSIZE").text(), "1");
+    }
 }
 
 #[test]

@@ -42,7 +42,7 @@ const ENTRY_BYTES: usize = 128;
 /// that a snapshot causes.
 const KEY_BYTES: usize = 24;
 
-/// Snapshot bytes written per log byte, without and with a memory limit.
+/// Snapshot bytes written per log byte, normally and above half of the memory limit.
 const PACE: usize = 2;
 const LIMITED_PACE: usize = 12;
 
@@ -86,7 +86,8 @@ impl Compaction {
     /// Records an applied entry. A `limit_bytes` of zero means no limit.
     pub(super) fn applied(&mut self, command: &Command, machine: &Machine, limit_bytes: usize) {
         let bytes = command.calls.bytes_len();
-        let pace = if limit_bytes == 0 { PACE } else { LIMITED_PACE };
+        let has_room = limit_bytes == 0 || machine.weight_bytes() < limit_bytes / 2;
+        let pace = if has_room { PACE } else { LIMITED_PACE };
         self.log_bytes = self.log_bytes.saturating_add(bytes + ENTRY_BYTES);
         self.owed_bytes = self.owed_bytes.saturating_add(bytes.saturating_mul(pace));
         self.peak_bytes = self.peak_bytes.max(machine.weight_bytes());

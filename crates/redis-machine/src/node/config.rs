@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use redis_commands::internal::{Layout, Memory};
+use redis_commands::internal::{Layout, MemoryOptions};
 use transport::NodeId;
 
 use crate::{Endpoint, Eviction};
@@ -11,7 +11,7 @@ use crate::{Endpoint, Eviction};
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeConfig(
     pub(super) replica::Config<()>,
-    pub(super) Memory,
+    pub(super) MemoryOptions,
     pub(super) Options,
     pub(crate) Naming,
 );
@@ -62,7 +62,7 @@ impl NodeConfig {
     pub const fn new(raft: raft_core::Config) -> Self {
         Self(
             replica::Config::new(raft, ()),
-            Memory { bytes_max: 0, eviction: Eviction::None },
+            MemoryOptions { bytes_max: None, default_bytes_max: 0, eviction: Eviction::None },
             Options::DEFAULT,
             Naming { endpoints: Vec::new(), shows_names: false, ignores_log: false },
         )
@@ -106,17 +106,24 @@ impl NodeConfig {
     }
 
     #[cfg(feature = "server")]
-    pub(crate) const fn memory(&self) -> Memory {
+    pub(crate) const fn memory(&self) -> MemoryOptions {
         self.1
     }
 
     /// Sets the limit on [`Machine::weight_bytes`](crate::Machine::weight_bytes), beyond which keys
     /// are evicted or commands that could need more memory are rejected. It applies while this node
-    /// leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero, the default, means no
-    /// limit.
+    /// leads, until `CONFIG SET maxmemory` gives the cluster a limit. Zero means no limit.
     #[must_use]
     pub fn memory_max(self, bytes: usize) -> Self {
-        Self(self.0, Memory { bytes_max: bytes, ..self.1 }, self.2, self.3)
+        Self(self.0, MemoryOptions { bytes_max: Some(bytes), ..self.1 }, self.2, self.3)
+    }
+
+    /// Sets the limit that applies without [`memory_max`](Self::memory_max), unless the cluster was
+    /// founded before cluster version 9. Derive it from the memory that the process may use: a
+    /// sans-IO node cannot, so by default it has no limit.
+    #[must_use]
+    pub fn default_memory_max(self, bytes: usize) -> Self {
+        Self(self.0, MemoryOptions { default_bytes_max: bytes, ..self.1 }, self.2, self.3)
     }
 
     /// Sets the eviction policy; by default nothing is evicted. `CONFIG SET maxmemory-policy`
@@ -131,7 +138,7 @@ impl NodeConfig {
     /// ```
     #[must_use]
     pub fn eviction(self, eviction: Eviction) -> Self {
-        Self(self.0, Memory { eviction, ..self.1 }, self.2, self.3)
+        Self(self.0, MemoryOptions { eviction, ..self.1 }, self.2, self.3)
     }
 
     /// Sets the host names under which the node's server dials and advertises the members. By

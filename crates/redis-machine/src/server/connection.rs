@@ -75,6 +75,8 @@ pub(super) struct Connection {
     pub(super) watched: Vec<(Box<[u8]>, i64)>,
     /// The snapshot that `BACKUP` is streaming.
     pub(super) backup: Option<Box<Snapshot>>,
+    /// The number given to `CLUSTER LOADER`, if this client restores or imports keys.
+    pub(super) loader: Option<u64>,
     pub(super) is_writable: bool,
 }
 
@@ -237,6 +239,7 @@ impl Connection {
             transaction: None,
             watched: Vec::new(),
             backup: None,
+            loader: None,
             is_writable: true,
         }
     }

@@ -283,6 +283,10 @@ impl EventLoop {
             return self.refuse(slot, Failure::DiskFull, None);
         }
 
+        let calls = match connection.loader {
+            Some(loader) => super::commands::operator::from_loader(loader, calls),
+            None => calls,
+        };
         let observe = |begin| progress(&self.shared.runtime, begin);
         let request = match self.startup_queue.hold(Request { id, calls, is_read }, observe) {
             None => return,

@@ -80,16 +80,16 @@ pub(super) fn readiness(node: &Node) -> Readiness {
 /// The readiness probe. It ignores the state of other members, so that one failed node cannot make
 /// all nodes unready.
 pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let query = |node: &Node| (readiness(node), node.machine().has_key(Restore::MARKER.as_bytes()));
+    let query = |node: &Node| {
+        // The restore of an earlier release has left only its marker.
+        let has_marker = node.machine().has_key(Restore::MARKER.as_bytes());
+        (readiness(node), has_marker.then_some(RESTORING).or_else(|| node.machine().loading()))
+    };
     let failure = match runtime.inspect_within(READY_WAIT_MAX, query) {
         Ok((Readiness::Diverged, _)) => Some("the state has diverged from the majority"),
-        Ok((readiness, is_restoring)) => {
+        Ok((readiness, loading)) => {
             let readiness = readiness.with_disk(runtime.is_disk_full());
-            if readiness.is_ready() {
-                is_restoring.then_some(RESTORING)
-            } else {
-                Some(readiness.description())
-            }
+            if readiness.is_ready() { loading } else { Some(readiness.description()) }
         }
         Err(state) => Some(reason(state)),
     };

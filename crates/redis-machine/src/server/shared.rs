@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use redis_commands::internal::Memory;
+use redis_commands::internal::MemoryOptions;
 use runtime::Tls;
 use transport::NodeId;
 
@@ -37,7 +37,7 @@ pub(super) struct Settings {
     pub(super) naming: Naming,
     pub(super) password: Option<Passwords>,
     pub(super) clients_max: usize,
-    pub(super) memory: Memory,
+    pub(super) memory: MemoryOptions,
     pub(super) tls: Option<Tls>,
 }
 

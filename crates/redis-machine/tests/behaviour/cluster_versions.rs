@@ -37,3 +37,26 @@ fn command_names_are_case_insensitive() {
     reply(&mut machine, 2, &["ExpireAt", "k", "5000000000"]);
     assert_eq!(reply(&mut machine, 3, &["ExpireTime", "k"]), ":5000000000\r\n");
 }
+
+#[test]
+fn entries_and_snapshot_of_version_9_keep_their_meaning() {
+    let command = |line: &str| {
+        let calls: Vec<Vec<&str>> = line.split("; ").map(|it| it.split(' ').collect()).collect();
+        Command { time_ms: 5_000, calls: Calls::new(calls.iter().map(Vec::as_slice)) }
+    };
+    let mut lines = include_str!("../data/version-9.txt").lines().filter(|it| !it.starts_with('#'));
+
+    let mut machine = Machine::default();
+    for line in lines.by_ref().take_while(|line| !line.is_empty()) {
+        let (entry, expected) = line.split_once(" ->").unwrap();
+        let mut replies = Vec::new();
+        machine.apply(machine.applied().next(), &command(entry), Some(&mut replies));
+        let replies = String::from_utf8(replies).unwrap().replace("\r\n", " ");
+        assert!(replies.starts_with(expected.trim_start()), "{entry}: {replies}");
+    }
+
+    let mut loaded = Machine::default();
+    lines.for_each(|line| loaded.load(&command(line)));
+    loaded.loaded(machine.applied());
+    assert_eq!(loaded.differences(&machine), [""; 0]);
+}

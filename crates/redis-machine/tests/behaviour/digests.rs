@@ -71,7 +71,7 @@ fn digest_matches_pinned_value() {
     // The first is the SHA-1 of eight zero bytes.
     assert_eq!(
         (Digest::VERSION, digests.join(" ").as_str()),
-        (2, "05fe405753166f12 ca75c0ad52edbaba")
+        (2, "05fe405753166f12 089d5e111f8950a9")
     );
 }
 

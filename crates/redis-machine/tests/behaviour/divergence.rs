@@ -425,7 +425,7 @@ fn fully_fenced_cluster_still_elects_leader() {
 #[test]
 fn fully_fenced_cluster_reaches_minimum_version() {
     let mut harness = Harness::fully_fenced();
-    let downgrade = |command: &Command| match command.calls.to_string().starts_with("RULES 8") {
+    let downgrade = |command: &Command| match command.calls.to_string().starts_with("RULES 9") {
         true => Command { calls: Calls::new([["RULES", "7", "1"].as_slice()]), ..*command },
         false => command.clone(),
     };
@@ -437,6 +437,6 @@ fn fully_fenced_cluster_reaches_minimum_version() {
     }
 
     harness.run(5);
-    assert_eq!(harness.node(TWO).cluster_versions().active, 8);
+    assert_eq!(harness.node(TWO).cluster_versions().active, 9);
     assert!(harness.execute(TWO, &["COMPARE"]).starts_with(':'));
 }

@@ -12,6 +12,8 @@ mod dump;
 mod forwarding;
 mod full_disk;
 mod functions;
+mod growth;
+mod loading;
 mod long_steps;
 mod lua;
 mod members;

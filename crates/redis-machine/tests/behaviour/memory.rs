@@ -148,6 +148,52 @@ fn leader_limit_applies_until_config_set() {
 }
 
 #[test]
+fn default_limit_is_that_of_leader() {
+    let config = |id: NodeId| {
+        let raft = raft_core::Config::new(id, IDS).unwrap();
+        NodeConfig::new(raft).default_memory_max(1_000 * id.0 as usize)
+    };
+    let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    for id in IDS {
+        execute(&mut cluster, &["FAILOVER", &id.0.to_string()]);
+        cluster.run(Duration::from_secs(2)).unwrap();
+        execute(&mut cluster, &["SET", "k", "v"]);
+        let machines = IDS.map(|id| cluster.process(id).unwrap().machine());
+        let limits = machines.map(|machine| machine.settings().memory_in_force().bytes_max);
+        assert_eq!(limits, [1_000 * id.0 as usize; 3]);
+    }
+}
+
+#[test]
+fn option_and_config_set_override_default_limit() {
+    let value = "x".repeat(1_000);
+    let set = ["SET", "k", &value];
+    let mut unlimited = cluster(|config| config.default_memory_max(1_000).memory_max(0));
+    assert_eq!([execute(&mut unlimited, &set), execute(&mut unlimited, &set)], ["+OK\r\n"; 2]);
+
+    let mut cluster = cluster(|config| config.default_memory_max(1_000));
+    assert_eq!([execute(&mut cluster, &set), execute(&mut cluster, &set)], ["+OK\r\n", OOM]);
+    execute(&mut cluster, &["SETTINGS", "maxmemory", "0"]);
+    assert_eq!(execute(&mut cluster, &set), "+OK\r\n");
+}
+
+#[test]
+fn only_new_cluster_has_default_limit() {
+    let has_default = |mut store: Store| {
+        store.text(&["RULES", "9", "1"]);
+        store.restart();
+        store.text(&["SETTINGS"]).contains("default-limit")
+    };
+    assert!(has_default(Store::with_version(0)));
+    assert!(!has_default(Store::with_version(8)));
+
+    let mut oldest = Store::with_version(0);
+    oldest.text(&["SET", "k", "v"]);
+    assert!(!has_default(oldest));
+}
+
+#[test]
 fn script_reads_refresh_lru_order() {
     let mut cluster = cluster(|config| config.memory_max(200_000).eviction(Eviction::AllLru));
     let value = "x".repeat(1_000);

@@ -11,7 +11,7 @@ use transport::{FinalEvent, NodeId, RequestId, Time};
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The member that is down at the start.
 const ABSENT: NodeId = IDS[2];
-const MINIMUM: u32 = 8;
+const MINIMUM: u32 = 9;
 
 /// The timestamp of the old entries, and the outage between them and the start.
 const OLD_MS: u64 = 1_700_000_000_000;

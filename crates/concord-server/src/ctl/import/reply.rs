@@ -101,6 +101,11 @@ impl Server {
         page.ok_or_else(|| self.error("SCAN: unexpected reply"))
     }
 
+    /// The connection, for requests outside of the queue.
+    pub(super) const fn client(&mut self) -> &mut Client {
+        &mut self.client
+    }
+
     pub(super) fn memory_limit(&mut self) -> io::Result<Option<usize>> {
         self.client.memory_limit()
     }
@@ -119,8 +124,8 @@ fn check_cluster(reply: &Reply) -> io::Result<()> {
         return reply.list().iter().try_for_each(check_cluster);
     };
     let error = io::Error::from(ErrorReply(text.clone()));
-    let is_full = text.starts_with("OOM") || text.starts_with("MISCONF");
-    if is_full || retry::is_retryable(&error) { Err(error) } else { Ok(()) }
+    let is_fatal = ["OOM", "MISCONF", "LOADING"].iter().any(|code| text.starts_with(code));
+    if is_fatal || retry::is_retryable(&error) { Err(error) } else { Ok(()) }
 }
 
 /// The next cursor, unless the scan has ended, and the returned strings.
@@ -182,7 +187,7 @@ impl Reply {
     }
 
     /// The reply of `TIME`, in milliseconds.
-    pub(super) fn time_ms(&self) -> Option<i64> {
+    pub(in crate::ctl) fn time_ms(&self) -> Option<i64> {
         let [seconds, micros] = self.list() else { return None };
         let seconds = u32::try_from(seconds.number()?).ok()?;
         Some(i64::from(seconds) * 1_000 + micros.number()? / 1_000)

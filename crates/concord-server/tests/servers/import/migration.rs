@@ -30,7 +30,8 @@ impl Migration {
             return None;
         };
 
-        let node = site.single(&[]);
+        // Under a limit, the import would scan the source once more.
+        let node = site.single(&["--memory-max", "0"]);
         let mut target = wait_for("a node", || Client::connect(target_port));
         // Exact deadlines need the newest cluster version.
         wait_for("the newest cluster version", || {

@@ -83,8 +83,11 @@ impl Calls {
     #[inline]
     pub fn replies_len(&self) -> usize {
         // A transaction or a blocking command produces a single reply.
-        let is_single = matches!(self.first_name(), Some(b"EXEC" | b"AWAIT"));
-        if is_single { 1 } else { self.names().count() }
+        let mut names = self.names().skip_while(|name| *name == crate::machine::LOADER);
+        match names.next() {
+            Some(b"EXEC" | b"AWAIT") => 1,
+            first => usize::from(first.is_some()) + names.count(),
+        }
     }
 
     /// The name of each call.

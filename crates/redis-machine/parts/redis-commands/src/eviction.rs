@@ -67,3 +67,24 @@ pub struct Memory {
     /// The eviction policy.
     pub eviction: Eviction,
 }
+
+/// The memory options of one node. They apply while it leads, unless the cluster has settings of
+/// its own.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub struct MemoryOptions {
+    /// The limit in bytes that the operator has given, or zero for no limit.
+    pub bytes_max: Option<usize>,
+    /// The limit without that option, in a cluster that has a default limit.
+    pub default_bytes_max: usize,
+    /// The eviction policy.
+    pub eviction: Eviction,
+}
+
+impl MemoryOptions {
+    /// The limit of these options, in a cluster with or without a default limit.
+    #[inline]
+    pub fn resolve(self, has_default_limit: bool) -> Memory {
+        let default = if has_default_limit { self.default_bytes_max } else { 0 };
+        Memory { bytes_max: self.bytes_max.unwrap_or(default), eviction: self.eviction }
+    }
+}

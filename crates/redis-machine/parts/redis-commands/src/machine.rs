@@ -29,6 +29,7 @@ mod connection;
 mod dump;
 mod entry;
 mod glob;
+mod growth;
 mod hash;
 mod history;
 mod hyperloglog;
@@ -38,6 +39,7 @@ mod keys;
 mod keyspace;
 mod lcs;
 mod list;
+mod loading;
 mod meter;
 mod notifications;
 mod random;
@@ -70,9 +72,11 @@ use crate::{Calls, Endpoint, Eviction, Replies};
 pub use command::Command;
 pub use entry::{OUT_OF_MEMORY, POSTPONED, needs_memory};
 pub use glob::matches as glob_matches;
+use growth::Amplification;
 pub use history::{ClusterVersion, NEWEST, OLDEST_LIVE};
 use history::{V3, V4};
 use keyspace::Keyspace;
+pub use loading::{BEGIN_LOAD, GUEST, IMPORT_MARKER, LOADER, NOT_EMPTY, RESTORE_MARKER};
 pub use notifications::EVENT_CHANNELS;
 pub use notifications::Publication;
 pub use receipts::{RECEIPTS_MAX, VALID_MS};
@@ -171,7 +175,12 @@ impl Machine {
     /// [`Machine::apply`].
     pub fn read(&self, calls: &Calls, replies: &mut Vec<u8>) {
         let before = self.keys.meter.used();
+        let mut loader = None;
         for mut call in calls.iter() {
+            if call[0] == LOADER {
+                loader = call.get(1).and_then(|word| unsigned(word));
+                continue;
+            }
             let steps = self.keys.meter.used() - before;
             if steps > entry::ENTRY_STEPS && self.version().limits_each_command() {
                 replies.extend_from_slice(POSTPONED);
@@ -189,6 +198,7 @@ impl Machine {
             match find_command(call[0]).map(|spec| (spec, spec.run)) {
                 Some((spec, Run::Read(run))) => {
                     let outcome = check(spec, &call, &self.keys).and_then(|()| {
+                        self.keys.check_load(loader, &call)?;
                         call[0] = spec.name.as_bytes();
                         self.keys.begin_command(spec, &call)?;
                         run(&self.keys, &call, &mut out)
@@ -267,6 +277,13 @@ impl Machine {
     #[must_use]
     pub const fn keys_len(&self) -> usize {
         self.keys.len()
+    }
+
+    /// Returns the error that clients get while a restore or an import is unfinished, or `None` if
+    /// there is none.
+    #[must_use]
+    pub fn loading(&self) -> Option<&'static str> {
+        self.keys.load.map(loading::Load::error)
     }
 
     /// The counters of this node.
@@ -393,10 +410,17 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
         keys.begin_command(spec, call)?;
         keys.record_access(spec, call);
         match spec.run {
-            Run::Read(run) => run(keys, call, out),
+            Run::Read(run) => keys.run_bounded(false, out, |keys, out| run(keys, call, out)),
             Run::Write(run) => {
-                let outcome = run(keys, call, out);
-                keys.void_receipts(spec, call);
+                let write = |keys: &mut Keyspace, out: &mut Replies<'_>| {
+                    let outcome = run(keys, call, out);
+                    keys.void_receipts(spec, call);
+                    outcome
+                };
+                let outcome = match spec.amplification {
+                    Amplification::Unbounded => keys.run_bounded(true, out, write),
+                    Amplification::None | Amplification::Bounded => write(keys, out),
+                };
                 keys.signal_touched(spec, call);
                 outcome
             }

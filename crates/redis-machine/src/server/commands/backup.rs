@@ -3,7 +3,8 @@
 //! | call | reply |
 //! |---|---|
 //! | `BACKUP BEGIN` | `OK`; takes a snapshot |
-//! | `BACKUP NEXT` | the next commands in RESP; nil after the last |
+//! | `BACKUP REVISION` | the snapshot's revision, which no fencing token until then exceeds |
+//! | `BACKUP NEXT` | the next commands in RESP; nil after the last. `LOADING` if the snapshot is of an unfinished restore or import |
 //!
 //! The commands are `SET`, `RPUSH`, `PEXPIREAT` and the like, so any Redis server accepts them. The
 //! snapshot is copy-on-write: it costs memory only for keys that change meanwhile, until the
@@ -12,6 +13,8 @@
 use crate::server::connection::Connection;
 use crate::server::counters::Failure;
 use crate::server::node_handle::NodeHandle;
+
+const NOT_BEGUN: &str = "ERR call BACKUP BEGIN first";
 
 pub(super) fn backup(call: &[&[u8]], runtime: &NodeHandle, connection: &mut Connection) {
     match &call[1].to_ascii_uppercase()[..] {
@@ -25,8 +28,15 @@ pub(super) fn backup(call: &[&[u8]], runtime: &NodeHandle, connection: &mut Conn
                 None => connection.replies().error("ERR this node is stopping"),
             }
         }
+        b"REVISION" => match connection.backup.as_ref().map(|snapshot| snapshot.revision()) {
+            None => connection.replies().error(NOT_BEGUN),
+            Some(revision) => connection.replies().integer(revision as i64),
+        },
+        b"NEXT" if let Some(error) = connection.backup.as_ref().and_then(|it| it.loading()) => {
+            connection.replies().error(error);
+        }
         b"NEXT" => match &mut connection.backup {
-            None => connection.replies().error("ERR call BACKUP BEGIN first"),
+            None => connection.replies().error(NOT_BEGUN),
             Some(snapshot) => {
                 let commands = snapshot.next_requests();
                 if commands.is_none() {

@@ -78,12 +78,13 @@ impl Shared {
         let cluster = cluster.strip_prefix(b"+").and_then(|line| std::str::from_utf8(line).ok());
         match (&call[1].to_ascii_uppercase()[..], &call[2..]) {
             (b"GET", patterns) => {
-                let mut found = self.local_settings();
+                let words = || cluster.unwrap_or_default().split_whitespace();
+                let has_default_limit = words().any(|word| word == Settings::DEFAULT_LIMIT);
+                let mut found = self.local_settings(has_default_limit);
                 found.retain(|(name, _)| is_requested(patterns, name));
                 replies.map(found.len());
                 for (name, own) in &found {
-                    let mut pairs = cluster.unwrap_or_default().split_whitespace();
-                    let value = pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
+                    let value = words().find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
                     replies.bulk(name.as_bytes());
                     replies.bulk(value.unwrap_or(own).as_bytes());
                 }
@@ -107,7 +108,7 @@ impl Shared {
 
     /// Validates all new values. If one is rejected, none is applied.
     fn changes(&self, pairs: &[&[u8]]) -> Result<Vec<Change>, String> {
-        let known = self.local_settings();
+        let known = self.local_settings(false);
         let names =
             pairs.iter().step_by(2).map(|name| String::from_utf8_lossy(name).to_lowercase());
         let names: Vec<String> = names.collect();
@@ -141,7 +142,8 @@ impl Shared {
         }
     }
 
-    fn local_settings(&self) -> Vec<(&'static str, String)> {
+    fn local_settings(&self, has_default_limit: bool) -> Vec<(&'static str, String)> {
+        let memory = self.settings.memory.resolve(has_default_limit);
         let text = str::to_owned;
         vec![
             ("appendfsync", text("always")),
@@ -151,8 +153,8 @@ impl Shared {
             ("databases", text("1")),
             ("latency-monitor-threshold", self.slow.threshold_ms.to_string()),
             ("maxclients", self.settings.clients_max.to_string()),
-            ("maxmemory", self.settings.memory.bytes_max.to_string()),
-            ("maxmemory-policy", text(self.settings.memory.eviction.name())),
+            ("maxmemory", memory.bytes_max.to_string()),
+            ("maxmemory-policy", text(memory.eviction.name())),
             ("notify-keyspace-events", text("AKE")),
             ("port", self.address.port().to_string()),
             ("proto-max-bulk-len", VALUE_BYTES_MAX.to_string()),

@@ -142,6 +142,7 @@ impl Shared {
         connection.protocol = 2;
         connection.reply_mode = ReplyMode::All;
         connection.has_wrong_database = false;
+        connection.loader = None;
         connection.is_authenticated = self.settings.password.is_none();
         connection.replies().status("RESET");
     }

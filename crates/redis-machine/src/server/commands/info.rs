@@ -52,6 +52,7 @@ struct NodeStatus {
     expiring: usize,
     weight_bytes: usize,
     settings: Settings,
+    is_loading: bool,
     open: usize,
     is_voter: bool,
     members: Vec<NodeId>,
@@ -75,6 +76,7 @@ fn node_status(node: &crate::Node) -> NodeStatus {
         expiring: machine.expiring_len(),
         weight_bytes: machine.weight_bytes(),
         settings: *machine.settings(),
+        is_loading: machine.loading().is_some(),
         open: node.open_len(),
         is_voter: raft.members().is_some_and(|members| members.is_voter(raft.config().id())),
         members: raft.members().map_or(Vec::new(), raft_core::Members::ids),
@@ -102,11 +104,12 @@ fn write(shared: &Shared, blocked: usize, text: &mut String) -> fmt::Result {
     let limit = settings.memory(shared.settings.memory);
     memory(limit, status.as_ref().map_or(0, |status| status.weight_bytes), text)?;
 
+    let loading = u8::from(status.as_ref().is_some_and(|status| status.is_loading));
     // Every acknowledged write is durable, so nothing is ever left to save.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     write!(
         text,
-        "# Persistence\r\nloading:0\r\nrdb_changes_since_last_save:0\r\nrdb_bgsave_in_progress:0\r\n\
+        "# Persistence\r\nloading:{loading}\r\nrdb_changes_since_last_save:0\r\nrdb_bgsave_in_progress:0\r\n\
          rdb_last_save_time:{now}\r\nrdb_last_bgsave_status:ok\r\naof_enabled:1\r\naof_rewrite_in_progress:0\r\n\r\n"
     )?;
 

@@ -6,7 +6,10 @@
 //! | `CLUSTER RELAY node command...` | that member's reply, in RESP2 |
 //! | `CLUSTER POSITION` | the index of a log entry at or after every acknowledged write; a linearizable read |
 //! | `CLUSTER SNAPSHOT index` | the last entry that this node has applied. If that is `index` or later, the call also acts as `BACKUP BEGIN` |
+//! | `CLUSTER LOADER number` | `OK`; the connection's further commands come from this loader |
+//! | `CLUSTER LOAD marker text revision` | `OK` once that loader has begun a load: see `machine/loading.rs` of `redis-commands` |
 
+use redis_commands::internal::{BEGIN_LOAD, LOADER};
 use transport::NodeId;
 
 use super::info;
@@ -16,7 +19,7 @@ use crate::server::connection::{Connection, Next, Pending, Stage};
 use crate::server::mailbox::INSPECTION_MAX;
 use crate::server::shared::Shared;
 use crate::server::subcommands;
-use crate::{Access, Calls, Replies, find_command};
+use crate::{Access, Calls, CallsBuilder, Replies, find_command};
 
 /// The client name that allows a connection to keep a reserved slot.
 const OPERATOR: &[u8] = b"concord-ctl";
@@ -24,12 +27,25 @@ const BUSY: &str = "TRYAGAIN the node is busy";
 
 /// Whether a call is an operator command that needs access to its connection.
 pub(super) fn is_for_connection(call: &[&[u8]]) -> bool {
-    ["RELAY", "POSITION", "SNAPSHOT"].iter().any(|word| is_subcommand(call, "CLUSTER", word))
+    ["RELAY", "POSITION", "SNAPSHOT", "LOADER", "LOAD"]
+        .iter()
+        .any(|word| is_subcommand(call, "CLUSTER", word))
 }
 
 pub(super) fn is_subcommand(call: &[&[u8]], name: &str, subcommand: &str) -> bool {
     matches!(call, [first, second, ..]
         if first.eq_ignore_ascii_case(name.as_bytes()) && second.eq_ignore_ascii_case(subcommand.as_bytes()))
+}
+
+/// Marks a request on keys as that of a loader. Other requests are unchanged.
+pub(in crate::server) fn from_loader(loader: u64, calls: Calls) -> Calls {
+    let first = calls.first_name().and_then(find_command);
+    if first.is_none_or(|spec| spec.access() == Access::Connection && spec.name != "EXEC") {
+        return calls;
+    }
+    let mut prefix = CallsBuilder::default();
+    prefix.push([LOADER, loader.to_string().as_bytes()]);
+    calls.after(&prefix)
 }
 
 impl Shared {
@@ -51,6 +67,16 @@ impl Shared {
             (b"SNAPSHOT", 3, Some(index), _) => {
                 self.snapshot_from(index, connection);
                 return None;
+            }
+            (b"LOADER", 3, Some(loader), _) => {
+                connection.loader = Some(loader);
+                connection.replies().ok();
+                return None;
+            }
+            (b"LOAD", 5, ..) if let Some(loader) = connection.loader => {
+                let mut calls = CallsBuilder::default();
+                calls.push([BEGIN_LOAD, loader.to_string().as_bytes(), call[2], call[3], call[4]]);
+                Next::Submit { calls: calls.finish(2), is_read: false }
             }
             _ => return connection.fail("ERR syntax error"),
         };

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use redis_commands::internal::{Memory, POSTPONED};
+use redis_commands::internal::{MemoryOptions, POSTPONED};
 use transport::{NodeId, RequestId};
 
 use super::EventLoop;
@@ -16,7 +16,7 @@ use crate::server::mailbox::Mailbox;
 use crate::server::node_handle::NodeHandle;
 use crate::server::shared::{Settings, Shared};
 use crate::server::socket::{Pipe, Socket};
-use crate::{Event, Eviction, Naming, Request};
+use crate::{Event, Naming, Request};
 
 /// The connections of one server, in memory.
 pub struct MemoryServer(EventLoop);
@@ -42,7 +42,7 @@ impl MemoryServer {
             naming: Naming::default(),
             password: None,
             clients_max: CLIENTS_MAX,
-            memory: Memory { bytes_max: 0, eviction: Eviction::None },
+            memory: MemoryOptions::default(),
             tls: None,
         };
         let mailbox = Arc::new(Mailbox::default());

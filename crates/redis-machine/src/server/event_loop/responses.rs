@@ -150,6 +150,9 @@ impl EventLoop {
                 connection.replies().array(len);
                 self.complete(slot, &replies[head..], len, additions);
             }
+            Pending::Watch(_) if replies.starts_with(b"-") => {
+                connection.output.extend_from_slice(replies);
+            }
             Pending::Watch(keys) => {
                 let text = String::from_utf8_lossy(replies);
                 let revisions = text.split("\r\n").skip(1).map(|line| {

@@ -8,12 +8,12 @@ use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     read("BITCOUNT", -2, ONE, bitcount).since(V3),
-    write("BITFIELD", -2, ONE, bitfield).may_grow().since(V3),
+    write("BITFIELD", -2, ONE, bitfield).may_grow().since(V3).amplifies(),
     read("BITFIELD_RO", -2, ONE, bitfield_ro).since(V3),
-    write("BITOP", -4, REST, bitop).may_grow().since(V3),
+    write("BITOP", -4, REST, bitop).may_grow().since(V3).amplifies(),
     read("BITPOS", -3, ONE, bitpos).since(V3),
     read("GETBIT", 3, ONE, getbit).since(V3),
-    write("SETBIT", 4, ONE, setbit).may_grow().since(V3),
+    write("SETBIT", 4, ONE, setbit).may_grow().since(V3).amplifies(),
 ];
 
 const INVALID_OFFSET: Error = "ERR bit offset is not an integer or out of range";

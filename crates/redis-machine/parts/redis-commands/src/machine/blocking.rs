@@ -8,11 +8,11 @@ use super::{Args, Done, V3};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("BLMOVE", 6, TWO, move_one).since(V3).may_grow(),
+    write("BLMOVE", 6, TWO, move_one).since(V3).may_grow().amplifies(),
     write("BLMPOP", -5, NONE, pop_many).since(V3),
     write("BLPOP", -3, BUT_LAST, pop_one).since(V3),
     write("BRPOP", -3, BUT_LAST, pop_one).since(V3),
-    write("BRPOPLPUSH", 4, TWO, move_one).since(V3).may_grow(),
+    write("BRPOPLPUSH", 4, TWO, move_one).since(V3).may_grow().amplifies(),
 ];
 
 /// `BLPOP` and `BRPOP`.

@@ -32,7 +32,7 @@ const ENTRY_BYTES: usize = 56;
 /// The approximate size of a command, excluding its key and value.
 const COMMAND_BYTES: usize = 24;
 
-/// The largest revision. No log index reaches it.
+/// The largest revision. No entry reaches it.
 const REVISION_MAX: u64 = (1 << 56) - 1;
 
 /// The maximum length of a string with Redis' `embstr` encoding.

@@ -14,6 +14,16 @@ pub struct Command {
     pub calls: Calls,
 }
 
+impl Command {
+    /// Creates the entry after a forced recovery that keeps fencing tokens rising. It skips one
+    /// revision for each of the `dropped` entries, and later revisions are at least `minimum`.
+    #[must_use]
+    pub fn raise_revision(minimum: u64, dropped: u64) -> Self {
+        let calls = Calls::new([&["REVISION", &minimum.to_string(), &dropped.to_string()][..]]);
+        Self { time_ms: 0, calls }
+    }
+}
+
 impl raft_core::Command for Command {
     const VERIFY_ENCODING: bool = false;
 

@@ -22,7 +22,7 @@ use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     reader("DUMP", 2, ONE, dump).since(V3),
-    write("RESTORE", -4, ONE, restore).may_grow().since(V3),
+    write("RESTORE", -4, ONE, restore).may_grow().since(V3).copies(),
 ];
 
 const BAD_FOOTER: Error = "ERR DUMP payload version or checksum are wrong";

@@ -5,16 +5,22 @@
 //! - The memory limit is checked before each command that can need more memory.
 //! - Each script has its own budget.
 //! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get
-//!   the reply [`POSTPONED`], and the server sends them again.
+//!   the reply [`POSTPONED`], and the server sends them again. From version 9 on, the same holds
+//!   once its replies exceed [`REPLIES_BYTES_MAX`].
 
-use super::Machine;
 use super::keyspace::{Evictor, Keyspace};
+use super::loading::{BEGIN_LOAD, LOADER};
 use super::table::{CommandSpec, find_command};
 use super::transaction::{self, Transaction};
+use super::waits::unsigned;
+use super::{Args, Machine};
 use crate::{Calls, Replies};
 
 /// The work budget of an entry, about one or two seconds. The last command may overrun it.
 pub(super) const ENTRY_STEPS: u64 = 50_000_000;
+
+/// The size of an entry's replies after which it ends. The last command may overrun it.
+const REPLIES_BYTES_MAX: usize = 64 << 20;
 
 /// The reply to a command that was skipped because the entry's budget was exhausted. No executed
 /// command has this reply.
@@ -36,12 +42,22 @@ impl Machine {
     pub(super) fn execute(&mut self, entry: &Calls, replies: &mut Vec<u8>) {
         let mut admission = Admission::default();
         let mut calls = entry.iter();
+        let mut loader = None;
+        let replies_len_max = replies.len().saturating_add(REPLIES_BYTES_MAX);
         loop {
             self.keys.serve_waiters();
             let Some(mut call) = calls.next() else { break };
             let begin = replies.len();
             let mut out = Replies::new(replies, entry.protocol());
+            if let Err(error) = self.keys.check_load(loader, &call) {
+                self.skip(&call, &mut calls);
+                out.error(error);
+                continue;
+            }
+
             let version = self.keys.version();
+            let is_exhausted = self.keys.scripts.spent > ENTRY_STEPS
+                || begin > replies_len_max && version.bounds_growth();
             match call[0] {
                 b"CLOCK" if self.set_clock(&call) => out.ok(),
                 b"MEET" | b"KNOWS" | b"RULES" => {
@@ -56,7 +72,10 @@ impl Machine {
                     Some(_) => out.ok(),
                     None => out.error("ERR not two addresses"),
                 },
-                // These four calls are prefixes, and have no replies.
+                BEGIN_LOAD if version.has_loads() => self.keys.begin_load(&call, &mut out),
+                // These calls have no replies.
+                b"REVISION" => self.raise_revision(&call),
+                LOADER if version.has_loads() => loader = call.get(1).and_then(|it| unsigned(it)),
                 b"EVICT" if version.has_eviction_prefixes() => self.keys.evict(&call[1..]),
                 b"FULL" if version.has_eviction_prefixes() => {
                     (admission.is_declared_full, self.keys.scripts.is_memory_full) = (true, true);
@@ -87,10 +106,13 @@ impl Machine {
                 _ if !version.limits_each_command() => {
                     super::call(&mut self.keys, &mut call, &mut out);
                 }
-                _ if self.keys.scripts.spent > ENTRY_STEPS => replies.extend_from_slice(POSTPONED),
+                _ if is_exhausted => replies.extend_from_slice(POSTPONED),
                 name => {
                     if admission.admits(&mut self.keys, name, &mut out) {
                         call_metered(&mut self.keys, &mut call, &mut out);
+                    }
+                    if replies.get(begin) != Some(&b'-') {
+                        self.keys.end_load_after(&call);
                     }
                     // A script can return this very error. Alter it, or the server would retry.
                     if replies[begin..] == *POSTPONED {
@@ -99,6 +121,24 @@ impl Machine {
                 }
             }
         }
+    }
+
+    /// Skips the calls that belong to a rejected call.
+    fn skip<'a>(&mut self, call: Args<'_>, rest: &mut impl Iterator<Item = Vec<&'a [u8]>>) {
+        match call[0] {
+            b"EXEC" => rest.take(transaction::len(call)).for_each(drop),
+            b"AWAIT" => {
+                rest.next();
+                self.keys.leave(call);
+            }
+            _ => {}
+        }
+    }
+
+    /// Executes `REVISION minimum skipped`.
+    fn raise_revision(&mut self, call: Args<'_>) {
+        let number = |at: usize| call.get(at).and_then(|word| unsigned(word)).unwrap_or(0);
+        self.keys.raise_revision(number(1), number(2));
     }
 }
 
@@ -113,7 +153,8 @@ impl Admission<'_> {
 
     /// Whether the memory limit lets a command run. If not, writes its reply.
     fn admits(&mut self, keys: &mut Keyspace, name: &[u8], out: &mut Replies<'_>) -> bool {
-        if keys.settings.memory_in_force().bytes_max == 0 {
+        let limit_bytes = keys.settings.limit_in_force_bytes();
+        if limit_bytes == 0 || keys.weight_bytes() as u64 <= limit_bytes {
             keys.scripts.is_memory_full = self.is_declared_full;
             return true;
         }

@@ -15,11 +15,11 @@
 use super::CommandSpec;
 
 /// The newest cluster version that this build knows.
-pub const NEWEST: u32 = 8;
+pub const NEWEST: u32 = 9;
 
 /// The oldest cluster version under which a leader executes requests. Earlier ones occur only in
 /// replay.
-pub const OLDEST_LIVE: u32 = 8;
+pub const OLDEST_LIVE: u32 = 9;
 
 /// The version that adds hashes, sets, sorted sets, scripts and Pub/Sub.
 pub(super) const V3: ClusterVersion = ClusterVersion(3);
@@ -349,5 +349,24 @@ impl ClusterVersion {
     /// A key with a TTL is still present in the millisecond of its deadline.
     pub(crate) const fn includes_deadline(self) -> bool {
         self.0 >= 8
+    }
+}
+
+/// The changes of version 9.
+impl ClusterVersion {
+    /// A command, script or transaction may add only a bounded amount of memory, and the calls that
+    /// remain after the long replies of an entry are postponed.
+    pub(crate) const fn bounds_growth(self) -> bool {
+        self.0 >= 9
+    }
+
+    /// A cluster that is founded at this version has a memory limit by default.
+    pub(crate) const fn has_default_limit(self) -> bool {
+        self.0 >= 9
+    }
+
+    /// `BEGINLOAD` and `LOADER` exist.
+    pub(crate) const fn has_loads(self) -> bool {
+        self.0 >= 9
     }
 }

@@ -12,9 +12,9 @@ use super::{Args, Done, Error, V4};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("PFADD", -2, ONE, pfadd).may_grow().since(V4),
+    write("PFADD", -2, ONE, pfadd).may_grow().since(V4).amplifies(),
     read("PFCOUNT", -2, ALL, pfcount).since(V4),
-    write("PFMERGE", -2, ALL, pfmerge).may_grow().since(V4),
+    write("PFMERGE", -2, ALL, pfmerge).may_grow().since(V4).amplifies(),
 ];
 
 /// The number of hash bits that select the register. The remaining bits determine its value.

@@ -11,7 +11,7 @@ use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is_keyword, number, scan
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("COPY", -3, TWO, copy).may_grow().since(V3),
+    write("COPY", -3, TWO, copy).may_grow().since(V3).copies(),
     read("DBSIZE", 1, NONE, dbsize),
     write("DEL", -2, ALL, del),
     read("EXISTS", -2, ALL, exists),

@@ -10,6 +10,7 @@
 mod deadlines;
 mod difference;
 mod memory;
+mod revisions;
 mod undo;
 
 use std::collections::BTreeSet;
@@ -19,8 +20,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use transport::Bytes;
 
 use super::buckets::{Bucket, Entry, Value};
+use super::growth::Bound;
 use super::history::ClusterVersion;
 use super::key_table::{BUCKETS, KeyTable};
+use super::loading::Load;
 use super::meter::Meter;
 use super::notifications::{Listening, Touched};
 use super::receipts::Receipts;
@@ -43,8 +46,9 @@ pub(super) struct Keyspace {
     now_ms: u64,
     /// The wall clock's offset from `now_ms`.
     wall_ahead_ms: i64,
-    /// The index of the log entry being applied.
+    /// The revision of the log entry being applied: its index plus `revision_offset`.
     revision: u64,
+    revision_offset: u64,
     /// The total weight (estimated memory usage) of all entries.
     weight_bytes: usize,
     /// The command being applied. New entries point into its bytes.
@@ -61,6 +65,9 @@ pub(super) struct Keyspace {
     pub(super) scripts: Scripts,
     pub(super) functions: Functions,
     pub(super) settings: Settings,
+    pub(super) load: Option<Load>,
+    /// The growth bound of the running transaction.
+    pub(super) transaction_bound: Option<Bound>,
     pub(super) meter: Meter,
     pub(super) statistics: Statistics,
     /// The hashes of the keys that scripts have accessed, if this node collects them.
@@ -84,7 +91,7 @@ impl PartialEq for Keyspace {
     fn eq(&self, other: &Self) -> bool {
         let rest = |keys: &Self| {
             let times = (keys.now_ms, keys.wall_ahead_ms);
-            (keys.len, times, keys.revision, keys.version)
+            (keys.len, times, keys.revision, keys.revision_offset, keys.version, keys.load)
         };
         rest(self) == rest(other)
             && self.removals == other.removals
@@ -106,9 +113,9 @@ impl Keyspace {
     }
 
     /// Starts applying a log entry.
-    pub(super) fn advance(&mut self, time_ms: u64, revision: u64) {
+    pub(super) fn advance(&mut self, time_ms: u64, index: u64) {
         self.now_ms = self.now_ms.max(time_ms);
-        self.revision = revision;
+        self.set_entry(index);
         self.draws = Draws::default();
         self.clear_notifications();
         self.scripts.begin();
@@ -173,18 +180,9 @@ impl Keyspace {
         self.weight_bytes
     }
 
-    pub(super) const fn set_revision(&mut self, revision: u64) {
-        self.revision = revision;
-    }
-
     /// Sets the clock to the timestamp of a snapshot that is about to be loaded.
     pub(super) const fn set_now_ms(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
-    }
-
-    /// The index of the log entry being applied.
-    pub(super) const fn entry(&self) -> u64 {
-        self.revision
     }
 
     /// How many keys have a deadline.
@@ -267,7 +265,7 @@ impl Keyspace {
         self.get(key).map(Entry::deadline)
     }
 
-    /// The revision of a key: the index of the log entry that last changed it. For an absent key it
+    /// The revision of a key: that of the log entry that last changed it. For an absent key it
     /// is not positive, and it changes when the key is created and deleted; before cluster version
     /// 3 it is 0.
     pub(super) fn revision(&self, key: &[u8]) -> i64 {

@@ -19,7 +19,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("LINDEX", 3, ONE, lindex),
     write("LINSERT", 5, ONE, linsert).may_grow().since(V3),
     read("LLEN", 2, ONE, llen),
-    write("LMOVE", 5, TWO, lmove).may_grow(),
+    write("LMOVE", 5, TWO, lmove).may_grow().amplifies(),
     write("LMPOP", -4, NONE, lmpop).since(V3),
     write("LPOP", -2, ONE, pop),
     read("LPOS", -3, ONE, lpos).since(V3),
@@ -30,7 +30,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("LSET", 4, ONE, lset).may_grow(),
     write("LTRIM", 4, ONE, ltrim),
     write("RPOP", -2, ONE, pop),
-    write("RPOPLPUSH", 3, TWO, lmove).may_grow(),
+    write("RPOPLPUSH", 3, TWO, lmove).may_grow().amplifies(),
     write("RPUSH", -3, ONE, push).may_grow(),
     write("RPUSHX", -3, ONE, push).may_grow(),
 ];

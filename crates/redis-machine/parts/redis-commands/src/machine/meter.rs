@@ -2,7 +2,8 @@
 //!
 //! A step takes about as long as one Lua instruction. Every command is charged for its arguments
 //! before it runs, at the rate given in the command table. Work that depends on the state is
-//! charged where it is done. Outside scripts the meter has no limit.
+//! charged where it is done. Outside scripts the steps have no limit, but `growth` can limit the
+//! bytes that a command adds to the store and to its reply.
 //!
 //! # Invariants
 //!
@@ -18,7 +19,7 @@ mod cases;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use super::keyspace::Keyspace;
 use super::values::Typed;
@@ -46,30 +47,51 @@ const SCANNED_BYTES: usize = 64;
 const COPIED_BYTES: usize = 16;
 /// Bytes added to the store per step. This rate bounds the memory of a script, not its time.
 const GROWN_BYTES: usize = 4;
+/// The bytes that an element takes in a reply, in addition to its own.
+const FRAME_BYTES: usize = 6;
 
 /// Counts the steps of one command. Read commands charge through a shared reference.
 #[derive(Debug)]
 pub(super) struct Meter {
     used: AtomicU64,
     limit: u64,
+    /// How many more bytes the command may allocate.
+    bytes_left: AtomicU64,
+    lacks_bytes: AtomicBool,
 }
 
 impl Default for Meter {
     fn default() -> Self {
-        Self { used: AtomicU64::new(0), limit: u64::MAX }
+        Self::new(0, u64::MAX)
     }
 }
 
+/// A clone has no limit on bytes.
 impl Clone for Meter {
     fn clone(&self) -> Self {
-        Self { used: self.used.load(Relaxed).into(), limit: self.limit }
+        Self::new(self.used(), self.limit)
     }
 }
 
 impl Meter {
+    fn new(used: u64, limit: u64) -> Self {
+        Self { used: used.into(), limit, bytes_left: u64::MAX.into(), lacks_bytes: false.into() }
+    }
+
+    /// Limits the bytes that the running command allocates from now on.
+    pub(super) fn limit_bytes(&mut self, bytes: u64) {
+        self.bytes_left = bytes.into();
+    }
+
+    /// Removes the limit on bytes. Returns `true` if it has aborted the command.
+    pub(super) fn lift_byte_limit(&mut self) -> bool {
+        self.limit_bytes(u64::MAX);
+        std::mem::take(self.lacks_bytes.get_mut())
+    }
+
     /// Starts a command that may take `limit` steps.
     pub(super) fn start(&mut self, limit: u64) {
-        *self = Self { used: AtomicU64::new(0), limit };
+        *self = Self::new(0, limit);
     }
 
     /// Ends the command and returns its cost. Above the limit, the command was aborted and must be
@@ -87,7 +109,15 @@ impl Meter {
     pub(super) fn charge(&self, steps: u64) -> Done {
         let used = self.used.load(Relaxed).saturating_add(steps);
         self.used.store(used, Relaxed);
-        if used > self.limit { Err(EXHAUSTED) } else { Ok(()) }
+        if used > self.limit || self.lacks_bytes.load(Relaxed) { Err(EXHAUSTED) } else { Ok(()) }
+    }
+
+    /// Counts bytes that are about to be allocated. If they exceed the limit, the next charge fails.
+    pub(super) fn allocate(&self, bytes: u64) {
+        match self.bytes_left.load(Relaxed).checked_sub(bytes) {
+            Some(left) => self.bytes_left.store(left, Relaxed),
+            None => self.lacks_bytes.store(true, Relaxed),
+        }
     }
 
     /// Charges `steps` for each of `count` elements.
@@ -112,6 +142,7 @@ impl Meter {
 
     /// Charges for bytes that are added to the store.
     pub(super) fn grow(&self, bytes: usize) -> Done {
+        self.allocate(bytes as u64);
         self.charge((bytes / GROWN_BYTES) as u64)
     }
 
@@ -122,16 +153,19 @@ impl Meter {
 
     /// Charges `steps` for an element that is added to a new value.
     pub(super) fn insert(&self, steps: u64, element: &[u8]) -> Done {
+        self.allocate(element.len() as u64);
         self.charge(steps + (element.len() / GROWN_BYTES) as u64)
     }
 
     /// Charges for a string, and writes it to the reply.
     pub(super) fn bulk(&self, bytes: &[u8], out: &mut Replies<'_>) -> Done {
+        self.allocate((FRAME_BYTES + bytes.len()) as u64);
         self.element(REPLY, bytes).map(|()| out.bulk(bytes))
     }
 
     /// Charges for a string or a null, and writes it to the reply.
     pub(super) fn optional(&self, bytes: Option<&[u8]>, out: &mut Replies<'_>) -> Done {
+        self.allocate((FRAME_BYTES + bytes.map_or(0, <[u8]>::len)) as u64);
         self.element(REPLY, bytes.unwrap_or_default()).map(|()| out.optional(bytes))
     }
 }

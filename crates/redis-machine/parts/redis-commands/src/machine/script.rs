@@ -6,7 +6,7 @@
 //! | outcome | its writes |
 //! |---|---|
 //! | it returns, or raises an error | are kept, as in Redis |
-//! | it exceeds a limit of `budget` | are rolled back, as is its entry in the script cache |
+//! | it exceeds a limit of `budget`, or its growth bound | are rolled back, as is its entry in the script cache |
 //! | its flags prevent it from starting | there are none |
 
 mod api;
@@ -131,7 +131,8 @@ fn run(
     keys.begin_undoable();
     keys.scripts.is_running = true;
     let seed = keys.scripts.seed(keys.entry());
-    let mut commands = Commands::new(keys, flags);
+    let bound = keys.growth_bound(out);
+    let mut commands = Commands::new(keys, flags, bound);
     let mut vm = Vm::begin(&api::LIBRARY, &mut commands, chunk, budget.allowance());
     vm.place = source;
     vm.seed(seed);

@@ -18,10 +18,10 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SADD", -3, ONE, sadd).may_grow().since(V3),
     read("SCARD", 2, ONE, scard).since(V3),
     read("SDIFF", -2, ALL, combined).since(V3),
-    write("SDIFFSTORE", -3, ALL, store).may_grow().since(V3),
+    write("SDIFFSTORE", -3, ALL, store).may_grow().since(V3).copies(),
     read("SINTER", -2, ALL, combined).since(V3),
     read("SINTERCARD", -3, NONE, sintercard).since(V3),
-    write("SINTERSTORE", -3, ALL, store).may_grow().since(V3),
+    write("SINTERSTORE", -3, ALL, store).may_grow().since(V3).copies(),
     read("SISMEMBER", 3, ONE, sismember).since(V3),
     read("SMEMBERS", 2, ONE, smembers).since(V3),
     read("SMISMEMBER", -3, ONE, smismember).since(V3),
@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SREM", -3, ONE, srem).since(V3),
     read("SSCAN", -3, ONE, sscan).since(V3),
     read("SUNION", -2, ALL, combined).since(V3),
-    write("SUNIONSTORE", -3, ALL, store).may_grow().since(V3),
+    write("SUNIONSTORE", -3, ALL, store).may_grow().since(V3).copies(),
 ];
 
 /// Redis' `set-max-intset-entries`. A set stays in numeric order until it exceeds this size or gets

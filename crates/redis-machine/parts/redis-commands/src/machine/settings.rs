@@ -8,12 +8,15 @@
 //! | `SETTINGS name value ...` | sets the values atomically | `OK` |
 //! | `SETTINGS` | none | one line with `name=value` for each setting that has a value |
 //! | `LIMIT bytes policy` | records the leader's options, which apply until `maxmemory` and `maxmemory-policy` are set | none |
+//!
+//! A cluster that was founded at version 9 or later stores that it has a default limit, but not the
+//! number. A leader without the option writes its own default with `LIMIT`.
 
 use std::ops::RangeInclusive;
 
 use super::notifications::classes::{format_event_classes, parse_event_classes};
 use super::{Args, number, saturated};
-use crate::eviction::Memory;
+use crate::eviction::{Memory, MemoryOptions};
 use crate::{CallsBuilder, Eviction, Replies};
 
 /// The name of the call that reads and writes settings.
@@ -35,6 +38,8 @@ pub struct Settings {
     /// The options of the last leader that wrote `LIMIT`.
     leader_bytes_max: u64,
     leader_eviction: Eviction,
+    /// Whether [`MemoryOptions::default_bytes_max`] applies.
+    pub(super) has_default_limit: bool,
 }
 
 impl Default for Settings {
@@ -46,6 +51,7 @@ impl Default for Settings {
             eviction: None,
             leader_bytes_max: 0,
             leader_eviction: Memory::default().eviction,
+            has_default_limit: false,
         }
     }
 }
@@ -54,6 +60,9 @@ impl Settings {
     /// The names of the replicated settings.
     pub const NAMES: [&str; 4] =
         ["maxmemory", "maxmemory-policy", "notify-keyspace-events", "script-max-steps"];
+
+    /// The word in the reply to `SETTINGS` of a cluster that has a default limit.
+    pub const DEFAULT_LIMIT: &str = "default-limit";
 
     /// Sets one value. Errors use Redis' wording.
     pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<(), String> {
@@ -112,13 +121,16 @@ impl Settings {
             [b"SETTING", b"event-classes", bits] => {
                 self.event_classes = number(bits).ok().map(|bits| bits as u16);
             }
+            [b"SETTING", b"default-limit"] => self.has_default_limit = true,
             [b"SETTING", name, value] => drop(self.set(name, value)),
             _ => {}
         }
     }
 
     /// The effective memory limit, given the leader's options as defaults.
-    pub fn memory(&self, options: Memory) -> Memory {
+    #[inline]
+    pub fn memory(&self, options: MemoryOptions) -> Memory {
+        let options = options.resolve(self.has_default_limit);
         Memory {
             bytes_max: self.bytes_max.map_or(options.bytes_max, saturated),
             eviction: self.eviction.unwrap_or(options.eviction),
@@ -127,12 +139,18 @@ impl Settings {
 
     /// The memory limit that the machine enforces.
     pub fn memory_in_force(&self) -> Memory {
-        let bytes_max = saturated(self.leader_bytes_max);
-        self.memory(Memory { bytes_max, eviction: self.leader_eviction })
+        let eviction = self.eviction.unwrap_or(self.leader_eviction);
+        Memory { bytes_max: saturated(self.limit_in_force_bytes()), eviction }
+    }
+
+    /// The size of that limit, or zero. It does not depend on the pointer width.
+    pub(super) fn limit_in_force_bytes(&self) -> u64 {
+        self.bytes_max.unwrap_or(self.leader_bytes_max)
     }
 
     /// Appends the `LIMIT` call that replicates the leader's options.
-    pub fn write_limit(options: Memory, calls: &mut CallsBuilder) {
+    pub fn write_limit(&self, options: MemoryOptions, calls: &mut CallsBuilder) {
+        let options = options.resolve(self.has_default_limit);
         push_limit(options.bytes_max as u64, options.eviction, calls);
     }
 
@@ -144,13 +162,17 @@ impl Settings {
         for (name, value) in self.limits().chain(classes) {
             calls.push([&b"SETTING"[..], name.as_bytes(), value.as_bytes()]);
         }
+        if self.has_default_limit {
+            calls.push(["SETTING", Self::DEFAULT_LIMIT].map(str::as_bytes));
+        }
     }
 
     /// Writes the reply to `SETTINGS` without arguments.
     pub(super) fn report(&self, out: &mut Replies<'_>) {
         let events = ("notify-keyspace-events", format_event_classes(self.event_classes));
         let pairs = self.limits().chain([events]).map(|(name, value)| format!("{name}={value}"));
-        out.status(&pairs.collect::<Vec<_>>().join(" "));
+        let default = self.has_default_limit.then(|| Self::DEFAULT_LIMIT.to_owned());
+        out.status(&pairs.chain(default).collect::<Vec<_>>().join(" "));
     }
 
     fn limits(&self) -> impl Iterator<Item = (&'static str, String)> {

@@ -13,8 +13,9 @@
 //! The first command lists the nodes that have joined, if any: see `member.rs`. `SCRIPT` holds a
 //! script and the index of its last use. `LIBRARY` holds a library's name and source, and the name,
 //! flags and description of each function. The last command is `GONE`, with the revisions of
-//! deleted keys (see `removals.rs`) and, from cluster version 5 on, the replicated settings. All
-//! commands carry the machine's clock as their timestamp.
+//! deleted keys (see `removals.rs`) and, from cluster version 5 on, the replicated settings.
+//! `OFFSET offset` follows if revisions differ from indexes, and `LOADING loader marker` during a
+//! load. All commands carry the machine's clock as their timestamp.
 //!
 //! From cluster version 5 on, a command that is too large for Raft is split into commands `PIECE
 //! is_last bytes`.
@@ -28,10 +29,11 @@ use raft_core::Index;
 
 use super::buckets::{Bucket, Entry, Value};
 use super::keyspace::{Deadline, WALL};
+use super::loading::Load;
 use super::removals::Removals;
 use super::stream::{Requests, Stream};
 use super::values::{Elements, Kind};
-use super::{Command, Machine, number};
+use super::{Command, Machine, number, unsigned};
 use crate::{Calls, CallsBuilder};
 pub use digest::{Digest, DigestScan};
 
@@ -86,6 +88,8 @@ pub struct Snapshot {
     pieces: Vec<Calls>,
     /// The memory limit, if the keys exceed it and [`LIMIT_NOTE`] has not been emitted yet.
     exceeded_limit_bytes: Option<usize>,
+    revision: u64,
+    loading: Option<&'static str>,
 }
 
 /// Resume position in a bucket: the first key that is not fully written, and how many of its
@@ -124,14 +128,7 @@ impl Machine {
             index: self.applied,
             members: self.members.calls(self.keys.wall_ahead_ms()),
             wall_ahead_ms: self.keys.wall_ahead_ms(),
-            removals: self.keys.version().tracks_removals().then(|| {
-                let mut builder = CallsBuilder::default();
-                builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
-                if self.keys.version().has_settings() {
-                    self.keys.settings.write(&mut builder);
-                }
-                builder.finish(2)
-            }),
+            removals: self.last_snapshot_calls(),
             receipts: self.keys.receipts.calls(),
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
@@ -141,7 +138,26 @@ impl Machine {
             exceeded_limit_bytes: (1..self.weight_bytes())
                 .contains(&limit_bytes)
                 .then_some(limit_bytes),
+            revision: self.applied.0 + self.keys.revision_offset(),
+            loading: self.loading(),
         }
+    }
+
+    fn last_snapshot_calls(&self) -> Option<Calls> {
+        let mut builder = CallsBuilder::default();
+        if self.keys.version().tracks_removals() {
+            builder.push([&b"GONE"[..], &self.keys.removals().bytes()]);
+        }
+        if self.keys.version().has_settings() {
+            self.keys.settings.write(&mut builder);
+        }
+        if self.keys.revision_offset() > 0 {
+            builder.push([&b"OFFSET"[..], self.keys.revision_offset().to_string().as_bytes()]);
+        }
+        if let Some(load) = self.keys.load {
+            load.write(&mut builder);
+        }
+        (!builder.is_empty()).then(|| builder.finish(2))
     }
 
     /// Loads the next command of a snapshot. The machine must be empty before the first one.
@@ -162,6 +178,12 @@ impl Machine {
             self.keys.settings.load(&call);
             if let [b"GONE", revisions] = &call[..] {
                 self.keys.load_removals(Removals::load(revisions));
+            }
+            if let [b"OFFSET", offset] = &call[..] {
+                self.keys.load_revision_offset(unsigned(offset).unwrap_or_default());
+            }
+            if let [b"LOADING", loader, marker] = &call[..] {
+                self.keys.load = Load::parse(loader, marker);
             }
             if let [b"SCRIPT", used, text] = &call[..] {
                 self.keys.scripts.restore(text, number(used).unwrap_or_default() as u64);
@@ -214,7 +236,7 @@ impl Machine {
     /// Finishes loading a snapshot whose last included entry is `index`.
     pub const fn loaded(&mut self, index: Index) {
         self.applied = index;
-        self.keys.set_revision(index.0);
+        self.keys.set_entry(index.0);
     }
 }
 
@@ -231,6 +253,18 @@ impl Snapshot {
     #[must_use]
     pub const fn index(&self) -> Index {
         self.index
+    }
+
+    /// Returns the revision of that entry. No fencing token issued until then is higher.
+    #[must_use]
+    pub const fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Returns [`Machine::loading`] as of that entry. If it is an error, keys may be missing.
+    #[must_use]
+    pub const fn loading(&self) -> Option<&'static str> {
+        self.loading
     }
 
     /// Returns the next keys as RESP requests (`SET`, `RPUSH`, `PEXPIREAT` and so on) that recreate

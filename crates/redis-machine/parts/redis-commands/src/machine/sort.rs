@@ -15,9 +15,12 @@ use super::{Args, Done, Error, SYNTAX, V3, is_keyword, non_negative, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("SORT", -2, ONE, sort).may_grow().since(V3),
+    write("SORT", -2, ONE, sort).may_grow().since(V3).copies(),
     read("SORT_RO", -2, ONE, sort_ro).since(V3),
 ];
+
+/// The memory of one value of a `GET` pattern, excluding its bytes.
+const SLOT_BYTES: u64 = 24;
 
 const NOT_NUMBERS: Error = "ERR One or more scores can't be converted into double";
 
@@ -193,6 +196,9 @@ fn sorted<'a>(
     if order.get_patterns.is_empty() {
         return Ok(elements.into_iter().map(Some).collect());
     }
+    // Each further pattern multiplies the memory that the elements already take.
+    let further = elements.len() as u64 * (order.get_patterns.len() as u64 - 1);
+    keys.meter.allocate(further.saturating_mul(SLOT_BYTES));
     let mut values = Vec::new();
     for element in &elements {
         for pattern in &order.get_patterns {

@@ -18,7 +18,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("DECRBY", 3, ONE, incr).may_grow(),
     read("GET", 2, ONE, get),
     write("GETDEL", 2, ONE, getdel),
-    write("GETEX", -2, ONE, getex),
+    write("GETEX", -2, ONE, getex).amplifies(),
     read("GETRANGE", 4, ONE, getrange),
     write("GETSET", 3, ONE, getset).may_grow(),
     write("INCR", 2, ONE, incr).may_grow(),
@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SET", -3, ONE, set).may_grow(),
     write("SETEX", 4, ONE, setex).may_grow(),
     write("SETNX", 3, ONE, setnx).may_grow(),
-    write("SETRANGE", 4, ONE, setrange).may_grow(),
+    write("SETRANGE", 4, ONE, setrange).may_grow().amplifies(),
     read("STRLEN", 2, ONE, strlen),
     read("SUBSTR", 4, ONE, getrange).since(V3),
 ];

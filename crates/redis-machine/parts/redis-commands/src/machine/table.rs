@@ -2,6 +2,7 @@
 
 mod lookups;
 
+use super::growth::Amplification;
 use super::history::ClusterVersion;
 use super::keyspace::Keyspace;
 use super::meter::{CHANGE, SEARCH};
@@ -32,6 +33,7 @@ pub struct CommandSpec {
     pub(super) run: Run,
     version: ClusterVersion,
     grows: bool,
+    pub(super) amplification: Amplification,
     /// The fixed cost per argument, in addition to the cost of its bytes.
     argument_steps: u64,
 }
@@ -207,6 +209,7 @@ pub(super) const fn local(name: &'static str, arity: i8, keys: (i8, i8, i8)) -> 
         run: Run::Connection,
         version: ClusterVersion::new(0),
         grows: false,
+        amplification: Amplification::None,
         argument_steps: SEARCH,
     }
 }
@@ -250,6 +253,16 @@ impl CommandSpec {
     /// Marks a command that can need more memory.
     pub(super) const fn may_grow(self) -> Self {
         Self { grows: true, ..self }
+    }
+
+    /// Marks a write with [`Amplification::Bounded`].
+    pub(super) const fn amplifies(self) -> Self {
+        Self { amplification: Amplification::Bounded, ..self }
+    }
+
+    /// Marks a write with [`Amplification::Unbounded`].
+    pub(super) const fn copies(self) -> Self {
+        Self { amplification: Amplification::Unbounded, ..self }
     }
 
     /// Overrides the cost per argument, which defaults to `SEARCH` for reads and `CHANGE` for

@@ -4,7 +4,8 @@
 //! |---|---|---|
 //! | memory is full, and a command can need more | `EXECABORT` | none |
 //! | a watched key has changed | null | none |
-//! | no command runs or loads Lua | an array | all commands, without a limit and without an undo log |
+//! | no command runs or loads Lua, or [amplifies](growth::amplifies) | an array | all commands, without a limit and without an undo log |
+//! | the commands exceed their [growth bound](growth) | `EXECABORT` | none: it is rolled back |
 //! | a script is rejected or lacks memory, or all commands together exceed [`BUDGETS`] | `EXECABORT` | none: it is rolled back |
 //! | otherwise | an array | all commands |
 //!
@@ -12,6 +13,7 @@
 //! checked only once. Before cluster version 5, only the second and the last row apply.
 
 use super::entry::{Admission, OUT_OF_MEMORY, call_metered};
+use super::growth::{self, Bound};
 use super::keyspace::Keyspace;
 use super::table::find_command;
 use super::{Args, call, non_negative, number};
@@ -43,8 +45,11 @@ impl Transaction<'_> {
         out: &mut Replies<'_>,
     ) {
         let (mut grows, mut runs_scripts, mut loads_scripts) = (false, false, false);
+        let mut amplifies = false;
         if keys.version().has_atomic_transactions() {
-            for spec in self.queued.iter().filter_map(|call| find_command(call[0])) {
+            for queued in &self.queued {
+                let Some(spec) = find_command(queued[0]) else { continue };
+                amplifies |= keys.version().bounds_growth() && growth::amplifies(spec, queued);
                 grows |= spec.grows();
                 runs_scripts |= spec.runs_scripts();
                 loads_scripts |= matches!(spec.name, "FUNCTION" | "SCRIPT");
@@ -61,14 +66,15 @@ impl Transaction<'_> {
 
         let begin = out.len();
         out.array(len(self.exec));
-        if !runs_scripts && !loads_scripts {
-            return self.queued.iter_mut().for_each(|queued| call(keys, queued, out));
-        }
-        if let Err(reason) = self.execute_or_roll_back(keys, runs_scripts, out) {
+        keys.transaction_bound = keys.growth_bound(out);
+        if !runs_scripts && !loads_scripts && !amplifies {
+            self.queued.iter_mut().for_each(|queued| call(keys, queued, out));
+        } else if let Err(reason) = self.execute_or_roll_back(keys, runs_scripts, out) {
             keys.statistics.rejected_transactions.add(1);
             out.truncate(begin);
             out.error(&format!("{DISCARDED} {reason}"));
         }
+        keys.transaction_bound = None;
     }
 
     fn execute_or_roll_back(
@@ -82,10 +88,19 @@ impl Transaction<'_> {
         let total = if runs_scripts { BUDGETS * budget } else { u64::MAX };
         keys.scripts.spent_max = keys.scripts.spent.saturating_add(total);
         (keys.scripts.has_rejected, keys.scripts.lacked_memory) = (false, false);
+        keys.scripts.has_overgrown = false;
 
         keys.begin_undoable();
         let outcome = (1..).zip(&mut self.queued).try_for_each(|(position, queued)| {
             call_metered(keys, queued, out);
+            let is_exceeded = |bound: &Bound| {
+                keys.scripts.has_overgrown
+                    || bound.is_exceeded_by(keys)
+                    || bound.reply_room_bytes(out) == 0
+            };
+            if let Some(bound) = keys.transaction_bound.filter(is_exceeded) {
+                return Err(bound.error());
+            }
             match &keys.scripts {
                 scripts if scripts.lacked_memory => Err(OUT_OF_MEMORY.into()),
                 scripts if scripts.spent + u64::from(scripts.has_rejected) > scripts.spent_max => {

@@ -315,7 +315,11 @@ impl Keyspace {
         for (client, has_entries) in readers {
             let wait = if has_entries { self.waits.remove(client) } else { None };
             if let Some(read) = wait.and_then(|wait| wait.read) {
-                self.waits.served.push((client.1, stream::read_now(self, &read)));
+                let reply = match self.load {
+                    Some(load) => format!("-{}\r\n", load.error()).as_str().into(),
+                    None => stream::read_now(self, &read),
+                };
+                self.waits.served.push((client.1, reply));
             } else if has_entries || self.waits.local.number != Some(client.0) {
                 // An application that sends `AWAIT` itself also sends its own retries.
                 others.push(client);

@@ -8,6 +8,7 @@
 //! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and restarts |
 //! | `old_log` | the log of an earlier cluster version, from which some runs start |
 //! | `load` | the requests between the faults and the repairs |
+//! | `loads` | restores, and their rules |
 //! | `interactions` | key selection that makes two features act on the same key |
 //! | `connections`, `traffic` | clients that send RESP through the server's connection code |
 //! | `session`, `replies` | the specification of such a connection |
@@ -36,6 +37,7 @@ mod interactions;
 mod keys;
 mod leases;
 mod load;
+mod loads;
 mod messages;
 mod model;
 mod old_log;

@@ -98,6 +98,11 @@ impl Keyspace {
                 self.remove(&key.clone());
             }
         }
+        // Any older cluster has a version, or keys from before the first one.
+        let is_new_cluster = !self.version.has_cluster_id() && self.len == 0;
+        if is_new_cluster && version.has_default_limit() {
+            self.settings.has_default_limit = true;
+        }
         self.set_version(version);
     }
 

@@ -51,6 +51,7 @@ impl Differences {
         self.field("the function registry", &actual.functions, &expected.functions);
         self.field("the receipt table", &actual.receipts, &expected.receipts);
         self.field("the settings table", &actual.settings, &expected.settings);
+        self.field("the load", &actual.load, &expected.load);
         self.field("the log time", &actual.now_ms, &expected.now_ms);
         self.field("the wall clock's offset", &actual.wall_ahead_ms, &expected.wall_ahead_ms);
         self.field("the current revision", &actual.revision, &expected.revision);

@@ -130,7 +130,9 @@ impl Keyspace {
             Eviction::VolatileLru => entry.deadline().is_some(),
             _ => false,
         };
-        let is_unchanged = |entry: &Entry| entry.revision() <= evictor.chosen_at;
+        let is_unchanged = |entry: &Entry| {
+            entry.revision() <= evictor.chosen_at.saturating_add(self.revision_offset)
+        };
         let mut rest = std::iter::from_fn(|| evictor.candidates.pop());
         rest.find(|key| self.get(key).is_some_and(|entry| is_allowed(entry) && is_unchanged(entry)))
     }

@@ -95,6 +95,7 @@ pub(super) fn within(
         Budget { granted, left: granted, bytes, dialect: super::dialect(keys.version()) };
 
     let checkpoint = keys.script_checkpoint();
+    keys.scripts.has_overgrown = false;
     let outcome = body(keys, &mut budget, out);
     keys.scripts.spent += budget.granted - budget.left;
     let limit = match outcome {
@@ -107,6 +108,9 @@ pub(super) fn within(
     if is_metered {
         keys.scripts.has_rejected = true;
         keys.roll_back_scripts(checkpoint);
+    }
+    if let Some(bound) = keys.growth_bound(out).filter(|_| keys.scripts.has_overgrown) {
+        return out.error(&bound.error());
     }
     let subject = match limit {
         Limit::Size(text) => return out.error(&text),

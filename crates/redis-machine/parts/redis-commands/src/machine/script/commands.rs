@@ -2,6 +2,7 @@
 
 use redis_lua::Host;
 
+use super::super::growth::Bound;
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
 use super::super::{Args, Error, OUT_OF_MEMORY, call, is_keyword, number};
@@ -24,13 +25,14 @@ pub(super) struct Commands<'a> {
     /// Whether commands that need memory are rejected. As in Redis, they are allowed after the
     /// script's first write, so that no script stops halfway.
     rejects_growth: bool,
+    bound: Option<Bound>,
 }
 
 impl<'a> Commands<'a> {
-    pub(super) fn new(keys: &'a mut Keyspace, flags: Flags) -> Self {
+    pub(super) fn new(keys: &'a mut Keyspace, flags: Flags, bound: Option<Bound>) -> Self {
         let is_exempt = flags.allows_oom && keys.version().admits_scripts_by_flags();
         let rejects_growth = keys.scripts.is_memory_full && !is_exempt;
-        Self { keys, is_read_only: flags.is_read_only, rejects_growth }
+        Self { keys, is_read_only: flags.is_read_only, rejects_growth, bound }
     }
 
     /// Executes a command whose arity is valid, and returns its steps.
@@ -79,8 +81,17 @@ impl<'a> Commands<'a> {
         self.rejects_growth &= !is_write_in_redis;
         let steps = if writes { CALL_STEPS + WRITE_STEPS } else { CALL_STEPS };
         self.keys.meter.start(steps_left.saturating_sub(steps));
+        self.keys.meter.limit_bytes(self.bound.map_or(u64::MAX, |bound| bound.bytes_max));
         call(self.keys, arguments, out);
-        Ok(self.keys.meter.finish().saturating_add(steps))
+        let lacks_bytes = self.keys.meter.lift_byte_limit();
+        let steps = self.keys.meter.finish().saturating_add(steps);
+
+        if lacks_bytes || self.bound.is_some_and(|bound| bound.is_exceeded_by(self.keys)) {
+            // An exhausted budget stops the script, even inside `pcall`, and rolls it back.
+            self.keys.scripts.has_overgrown = true;
+            return Ok(steps.max(steps_left.saturating_add(1)));
+        }
+        Ok(steps)
     }
 
     /// Executes a connection command, if scripts may call it.

@@ -52,6 +52,8 @@ pub(in crate::machine) struct Scripts {
     /// Whether `maxmemory` has rejected a script or one of its commands since this flag was
     /// cleared.
     pub(in crate::machine) lacked_memory: bool,
+    /// Whether a script or a command has exceeded its growth bound since this flag was cleared.
+    pub(in crate::machine) has_overgrown: bool,
 }
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -30,6 +30,7 @@ use super::contest::{LOCK_ATTEMPTS, LOCK_RETRY_INTERVAL, LockContention};
 use super::features::Features;
 use super::keys::{Expiry, Key};
 use super::load::{self, Load};
+use super::loads::{self, Loader};
 use super::messages::Messages;
 use super::model::{Kind, Model, tag};
 use super::operator::{FIRST_ID, Operator};
@@ -88,6 +89,7 @@ pub(crate) struct Clients {
     model: Rc<RefCell<Model>>,
     generator: Generator,
     operator: Operator,
+    loader: Loader,
     messages: Messages,
     connections: Connections,
     contention: Option<LockContention>,
@@ -136,6 +138,7 @@ impl Clients {
             model,
             generator: Generator::new(features),
             operator: Operator::new(features, case.nodes),
+            loader: Loader::default(),
             messages: Messages::default(),
             connections: Connections::default(),
             contention: None,
@@ -223,6 +226,11 @@ impl Clients {
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
 
+        if self.features.restores && !cx.is_healed() && cx.choose(4) == 3 {
+            let list = self.loader.request(&self.model.borrow().machine, &self.generator, cx);
+            self.send(Kind::Write, list, cx);
+        }
+
         let kind = match self.generator.favoured {
             // Watches are short, so they must be frequent to overlap with another feature.
             Some(_) if self.features.transactions && cx.choose(8) == 7 => 9,
@@ -305,10 +313,13 @@ impl Clients {
 
     /// Sends a transaction. `watched` is either empty, or a key and its revision.
     fn transact(&self, watched: &[&str], cx: &mut Cx<'_>) {
-        let len = 1 + cx.choose(4);
+        let mut list: Vec<Call> = (0..=cx.choose(4)).map(|_| self.generator.command(cx)).collect();
+        if self.features.overgrowth && self.features.memory.is_some() && cx.choose(4) == 3 {
+            list.extend(traffic::overgrowth());
+        }
+
         // The tag counts as the transaction's last command.
-        let mut list = vec![call(&[&["EXEC", &(len + 1).to_string()], watched].concat())];
-        list.extend((0..len).map(|_| self.generator.command(cx)));
+        list.insert(0, call(&[&["EXEC", &(list.len() + 1).to_string()], watched].concat()));
         self.send(Kind::Write, list, cx);
     }
 
@@ -443,6 +454,10 @@ impl Clients {
     }
 
     fn advance_phase(&mut self, cx: &mut Cx<'_>) -> Result<(), Violation> {
+        if self.model.borrow().machine.loading().is_some() {
+            self.send(Kind::Write, vec![loads::end()], cx);
+        }
+
         let phase = self.phase;
         self.phase = match phase {
             Phase::Load { since } if self.continue_load(since, cx)? => {

@@ -10,6 +10,9 @@ pub(super) const CATCH_UP: &str = "catch-up from a peer";
 pub(super) const EVICTION: &str = "eviction";
 pub(super) const EVICTION_BESIDE_WRITE: &str = "eviction beside a write";
 pub(super) const OUT_OF_MEMORY: &str = "write rejected for memory";
+pub(super) const OVERGROWN: &str = "transaction beyond its growth bound";
+pub(super) const LOADING: &str = "client rejected during a restore";
+pub(super) const LOADER_FENCED: &str = "request of an earlier restore";
 pub(super) const EXPIRY: &str = "expiry";
 pub(super) const QUIET_LEADER_CHANGE: &str = "leader change during a quiet lease";
 pub(super) const SCRIPT_REJECTED: &str = "script rolled back";
@@ -56,6 +59,9 @@ const LISTED: &[&str] = &[
     EVICTION,
     EVICTION_BESIDE_WRITE,
     OUT_OF_MEMORY,
+    OVERGROWN,
+    LOADING,
+    LOADER_FENCED,
     EXPIRY,
     QUIET_LEADER_CHANGE,
     SCRIPT_REJECTED,

@@ -6,8 +6,10 @@
 //! | `eviction` | 5 | a key without a deadline is removed only by a command that names it, or under an `allkeys` policy |
 //! | `return` | 5 | a returned element changes no score, and revives no key that was deleted since its pop |
 //! | `atomicity` | 5 | a script or a transaction that exceeds the server's limits changes nothing, and no transaction continues after a rejected script |
+//! | `growth` | 9 | under a small memory limit, no entry adds more than [`GROWTH_BYTES_MAX`] |
+//! | `default-limit` | 9 | a cluster that had no memory limit gets none from an upgrade |
 //!
-//! `deadlines`, `watches` and `wakeups` have further rules, which this module also runs.
+//! `deadlines`, `loads`, `watches` and `wakeups` have further rules, which this module also runs.
 
 use concord_harness::situations::Situations;
 use redis_machine::{CallsBuilder, Command, Machine};
@@ -18,6 +20,7 @@ use super::deadlines::Deadlines;
 use super::entry::{Entry, is_preamble};
 use super::features::Features;
 use super::keys::{Expiry, Key, KeySet, read};
+use super::loads::Loads;
 use super::wakeups::{Client, Wakeups};
 use super::watches::Watches;
 use super::{coverage, replies};
@@ -27,6 +30,9 @@ const REJECTED: &[u8] = b"-ERR script refused";
 
 /// The version of RESP for the calls that the checks construct.
 pub(super) const RESP2: u8 = 2;
+
+/// The least margin of the growth bound, plus more than any memory limit of the campaign.
+const GROWTH_BYTES_MAX: usize = 65 << 20;
 
 /// The members of sorted sets that the generated commands use.
 const MEMBERS: [&str; 5] = ["0", "1", "2", "3", "4"];
@@ -38,6 +44,7 @@ pub(super) struct Effects {
     evicts_any_key: bool,
     deadlines: Deadlines,
     watches: Watches,
+    loads: Loads,
     pub(super) wakeups: Wakeups,
     /// The keys that the last entry named.
     named: KeySet,
@@ -52,6 +59,7 @@ impl Effects {
             evicts_any_key: features.evicts_any_key(),
             deadlines: Deadlines::new(features),
             watches: Watches::default(),
+            loads: Loads::default(),
             wakeups: Wakeups::default(),
             named: KeySet::default(),
             deleted: SortedSet::new(),
@@ -79,9 +87,31 @@ impl Effects {
         }
         removals.and(outcome)?;
 
+        self.check_memory(entry, after, situations)?;
+
         let executed = entry.executed()?;
+        self.loads.check(entry, &executed, after, situations)?;
         let written = self.deadlines.check(entry, &executed)?;
         self.watches.check(entry, &executed, written, after)
+    }
+
+    /// Checks the rules `growth` and `default-limit`.
+    fn check_memory(
+        &self,
+        entry: &Entry<'_>,
+        after: &Machine,
+        situations: &mut Situations,
+    ) -> Result<(), Violation> {
+        let is_overgrown =
+            entry.reply.starts_with(b"-EXECABORT") && contains(entry.reply, b"OOM it");
+        situations.add(coverage::OVERGROWN, is_overgrown.into());
+        if self.has_memory_limit && after.weight_bytes() > GROWTH_BYTES_MAX {
+            return Err(entry.violation("growth", "takes the keys far beyond the memory limit"));
+        }
+        if !self.has_memory_limit && after.settings().memory_in_force().bytes_max > 0 {
+            return Err(entry.violation("default-limit", "gives an old cluster a memory limit"));
+        }
+        Ok(())
     }
 
     /// Checks the keys that disappeared although the entry does not name them.

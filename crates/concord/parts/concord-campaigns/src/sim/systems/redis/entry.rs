@@ -34,9 +34,9 @@ pub(super) struct Executed<'a> {
     pub(super) reply: &'a [u8],
 }
 
-/// Whether this is a call that the leader prepends to a client's calls. It has no reply.
+/// Whether this is a call that the leader or the server prepends to a client's calls. It has no reply.
 pub(super) fn is_preamble(call: &[&[u8]]) -> bool {
-    matches!(call[0], b"CANDIDATES" | b"EVICT" | b"FULL" | b"LIMIT")
+    matches!(call[0], b"CANDIDATES" | b"EVICT" | b"FULL" | b"LIMIT" | b"LOADER")
 }
 
 impl<'a> Entry<'a> {

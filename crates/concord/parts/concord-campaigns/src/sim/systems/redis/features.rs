@@ -62,6 +62,13 @@ pub(crate) struct Features {
     pub(super) quiet_s: u64,
     /// The memory limit in bytes, and the eviction policy.
     pub(super) memory: Option<(usize, String)>,
+    /// In a new cluster that limit is the default, which differs between the nodes. An old cluster
+    /// without a limit must ignore their defaults.
+    pub(super) default_limit: bool,
+    /// Some transactions exceed their growth bound.
+    pub(super) overgrowth: bool,
+    /// Restores begin during the faults.
+    pub(super) restores: bool,
     /// The number of entries after which a snapshot is due.
     pub(super) snapshot_entries: Option<u64>,
     /// A transfer retains no more of the log than the size of a snapshot.
@@ -159,6 +166,9 @@ impl Features {
             comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
             small_retention: choices.choose(2) == 1,
             window_bytes: (choices.choose(4) == 3).then(|| pick(choices, [1, 1, 1_000])),
+            default_limit: choices.choose(2) == 1,
+            overgrowth: choices.choose(4) == 3,
+            restores: choices.choose(6) == 5,
             ..Self::default()
         }
     }
@@ -210,7 +220,13 @@ impl Features {
         }
         if let Some((bytes, name)) = &self.memory {
             let policy = POLICIES.iter().find(|(own, _)| own == name);
-            config = config.memory_max(*bytes).eviction(policy.map_or(Eviction::None, |it| it.1));
+            config = config.eviction(policy.map_or(Eviction::None, |it| it.1));
+            config = match self.default_limit && self.old_version.is_none() {
+                true => config.default_memory_max(bytes + 50 * id.0 as usize),
+                false => config.memory_max(*bytes),
+            };
+        } else if self.default_limit && self.old_version.is_some_and(|version| version > 0) {
+            config = config.default_memory_max(1);
         }
         Ok(if self.messages { config.report_messages() } else { config })
     }

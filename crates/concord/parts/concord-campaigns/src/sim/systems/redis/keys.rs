@@ -42,11 +42,14 @@ pub(super) struct KeyState {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Keys([KeyState; KEYS_LEN]);
 
+/// The prefix that lets a read see the keys during a load.
+const GUEST: &[&str] = &["LOADER", "0"];
+
 /// Reads the revisions of all keys, and then their TTLs.
 static PROBE: LazyLock<Calls> = LazyLock::new(|| {
     let watch: Vec<&str> = ["WATCH"].into_iter().chain(Key::all().map(Key::name)).collect();
     let ttls: Vec<[&str; 2]> = Key::all().map(|key| ["PTTL", key.name()]).collect();
-    Calls::new([&watch[..]].into_iter().chain(ttls.iter().map(|call| &call[..])))
+    Calls::new([GUEST, &watch[..]].into_iter().chain(ttls.iter().map(|call| &call[..])))
 });
 
 impl Key {
@@ -163,6 +166,6 @@ impl KeyState {
 /// The reply to one read.
 pub(super) fn read(machine: &Machine, call: &[&str]) -> Vec<u8> {
     let mut reply = Vec::new();
-    machine.read(&Calls::new([call]), &mut reply);
+    machine.read(&Calls::new([GUEST, call]), &mut reply);
     reply
 }

@@ -10,7 +10,7 @@ use transport::Time;
 use super::commands::{Call, call};
 use super::features::Features;
 use super::model::{Kind, tag};
-use super::replies;
+use super::{loads, replies};
 
 /// A key that never exists, so that no request needs memory or wakes a client.
 const KEY: &str = "load";
@@ -62,6 +62,8 @@ impl Load {
 /// Whether the final event of a request reports its success.
 pub(super) fn outcome(event: &Event) -> Result<(), String> {
     match event {
+        // A restore from the time of the faults may not have ended yet.
+        Event::Done { replies, .. } if loads::is_loading(replies) => Ok(()),
         Event::Done { replies, .. } if !replies::is_error(replies) => Ok(()),
         _ => Err(format!("{event:?}")),
     }

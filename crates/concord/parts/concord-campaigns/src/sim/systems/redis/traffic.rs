@@ -126,3 +126,10 @@ pub(super) fn encode(input: &Input, out: &mut Vec<u8>, choices: &mut impl Choose
         let _ = write!(out, "${}\r\n{word}\r\n", word.len());
     }
 }
+
+/// Commands that together exceed the growth bound under a small memory limit. The copies share one
+/// string, so they cost the simulation little.
+pub(super) fn overgrowth() -> impl Iterator<Item = Call> {
+    let copies = (0..40).map(|number| call(&["COPY", "huge", &format!("huge{number}")]));
+    [call(&["SETRANGE", "huge", "1000000", "x"])].into_iter().chain(copies)
+}
