@@ -184,11 +184,20 @@ fn cluster_without_node_zero_writes_after_rejoin() {
 /// A deadline that no step clears would make the event loop spin.
 #[test]
 fn detected_loss_stops_the_purge_timer() {
+    // The timer runs only while the node holds a tombstone.
     let mut cluster = TestCluster::with(&majority(3), 1, purging);
+    cluster.delete(1, "y");
+    cluster.settle();
+    let durable = cluster.nodes()[&NodeId(0)].disk().durable();
+    let old_copy: Vec<_> = durable.iter().map(|it| it.record.clone()).collect();
     cluster.write(0, "x", "a");
     cluster.settle();
 
-    cluster.lose_disk(0);
+    cluster.replace_disk(NodeId(0), old_copy).unwrap();
+    cluster.restart(0);
+    cluster.settle();
+    assert!(cluster.store(0).deadline().is_some());
+
     cluster.read(0, "x");
     cluster.settle();
     assert_eq!(cluster.store(0).standing(), Standing::DiskLost);
