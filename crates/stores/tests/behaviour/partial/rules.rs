@@ -128,7 +128,8 @@ fn later_write_can_lose_within_one_tick() {
 
 #[test]
 fn write_timestamp_exceeds_versions_read() {
-    let mut cluster = TestCluster::new(3, 2, 2);
+    // A repair would store the version at the reader, and so raise its counter too.
+    let mut cluster = TestCluster::with(3, 2, 2, 0, |config| config.read_repair(false));
     for text in ["a", "b", "c"] {
         cluster.write(0, "y", text);
         cluster.deliver_except(|packet| packet.target == NodeId(2) || packet.source == NodeId(2));
@@ -145,7 +146,7 @@ fn write_timestamp_exceeds_versions_read() {
 
 #[test]
 fn write_is_retransmitted_after_client_response() {
-    let mut cluster = TestCluster::new(3, 1, 1);
+    let mut cluster = TestCluster::with(3, 1, 1, 0, |config| config.read_repair(false));
     let write = cluster.write(0, "x", "a");
     cluster.wire.clear();
     assert!(cluster.is_written(write));
@@ -451,5 +452,21 @@ fn default_reads_repair_after_long_outage() {
         }
         let Some(Event::Read { version, .. }) = cluster.events(three).last() else { panic!() };
         assert_eq!(version.value, value);
+    }
+}
+
+/// The record of the incarnation is among those that a checkpoint replaces.
+#[test]
+fn checkpoint_preserves_incarnation() {
+    let mut cluster = TestCluster::with(3, 2, 2, 0, |config| config.checkpoint_bytes_min(0));
+    for expected in 1..4 {
+        for _ in 0..5 {
+            cluster.write(0, "x", "a");
+            let operation = cluster.wire.back().unwrap().message.operation();
+            assert_eq!(operation.incarnation, expected);
+            cluster.settle();
+        }
+        cluster.crash(0, 0);
+        cluster.restart(0);
     }
 }
