@@ -84,7 +84,14 @@ fn restore_drops_old_sessions_and_addresses() {
 #[test]
 fn restored_nodes_agree_on_tokens_despite_their_clocks() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let restoring = backup(file.path(), 5);
+    let restoring = backup(file.path(), 0);
+
+    // With a backup of an old entry version, the first token is not the leader's first proposal.
+    let mut old = StateMachine::open(Build::of::<Old>(), &Location::default(), false).unwrap();
+    replica::Machine::reached(&mut old, Index(9));
+    let mut output = fs::File::create(file.path()).unwrap();
+    old.export().unwrap().write("test", &mut output, &mut |it| it.next()).unwrap();
+
     let settings = |id: NodeId, years: u32| {
         let mut settings = restoring(id);
         settings.limits.wall_offset = (years + id.0) * 365 * 86_400 * SECOND;
@@ -97,7 +104,10 @@ fn restored_nodes_agree_on_tokens_despite_their_clocks() {
     };
 
     let mut test = Test::configured(|id| settings(id, 56));
+    // The reads overtake the entry with the first token.
+    test.cluster.wake(IDS[0]).unwrap();
     let early = IDS.map(|node| test.begin(node, offset()));
+    (0..20).for_each(|_| test.deliver_in_flight());
     let offsets = early.map(|read| test.finish(read).unwrap());
     assert!(offsets[0] > 1 << 42 && offsets == [offsets[0]; 3], "{offsets:?}");
 
