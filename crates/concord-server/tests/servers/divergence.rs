@@ -75,6 +75,8 @@ impl Cluster {
 fn diverged_leader_is_fenced_until_repaired() {
     let mut cluster = Cluster::new();
     let healthy = ["all nodes had the same state at entry", "exit code 0"];
+    // The first write also carries the memory limit.
+    expect(&["+OK"], || cluster.node(1).request("SET first 1"));
     expect(&["+OK"], || cluster.node(1).request("SET balance 1000"));
     expect(&healthy, || cluster.ctl(&["status", "--compare"]));
 

@@ -226,9 +226,8 @@ impl Clients {
             self.setting = self.send(Kind::Write, vec![setting], cx);
         }
 
-        if self.features.restores && !cx.is_healed() && cx.choose(4) == 3 {
-            let list = self.loader.request(&self.model.borrow().machine, &self.generator, cx);
-            self.send(Kind::Write, list, cx);
+        if !cx.is_healed() {
+            self.send_rare(cx);
         }
 
         let kind = match self.generator.favoured {
@@ -313,11 +312,23 @@ impl Clients {
 
     /// Sends a transaction. `watched` is either empty, or a key and its revision.
     fn transact(&self, watched: &[&str], cx: &mut Cx<'_>) {
-        let mut list: Vec<Call> = (0..=cx.choose(4)).map(|_| self.generator.command(cx)).collect();
-        if self.features.overgrowth && self.features.memory.is_some() && cx.choose(4) == 3 {
-            list.extend(traffic::overgrowth());
-        }
+        let list = (0..=cx.choose(4)).map(|_| self.generator.command(cx)).collect();
+        self.send_transaction(watched, list, cx);
+    }
 
+    /// Sends the requests of the features `restores` and `overgrowth`, at random during the faults.
+    fn send_rare(&mut self, cx: &mut Cx<'_>) {
+        if self.features.restores && cx.choose(4) == 3 {
+            let list = self.loader.request(&self.model.borrow().machine, &self.generator, cx);
+            self.send(Kind::Write, list, cx);
+        }
+        if self.features.overgrowth && self.features.memory.is_some() && cx.choose(32) == 31 {
+            let list = [self.generator.command(cx)].into_iter().chain(traffic::overgrowth());
+            self.send_transaction(&[], list.collect(), cx);
+        }
+    }
+
+    fn send_transaction(&self, watched: &[&str], mut list: Vec<Call>, cx: &mut Cx<'_>) {
         // The tag counts as the transaction's last command.
         list.insert(0, call(&[&["EXEC", &(list.len() + 1).to_string()], watched].concat()));
         self.send(Kind::Write, list, cx);

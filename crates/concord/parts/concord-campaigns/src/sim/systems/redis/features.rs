@@ -167,7 +167,7 @@ impl Features {
             small_retention: choices.choose(2) == 1,
             window_bytes: (choices.choose(4) == 3).then(|| pick(choices, [1, 1, 1_000])),
             default_limit: choices.choose(2) == 1,
-            overgrowth: choices.choose(4) == 3,
+            overgrowth: choices.choose(2) == 1,
             restores: choices.choose(6) == 5,
             ..Self::default()
         }
