@@ -383,7 +383,7 @@ impl Recover for Server {
         let first_records = seed.as_ref().map_or(preamble.records, Seed::records);
         let mut baseline = None;
         let records = first_records.into_iter().chain(records);
-        let mut records = records.inspect(|it| recover_baseline(&mut baseline, &it.record));
+        let mut records = records.filter(|it| !recover_baseline(&mut baseline, &it.record));
 
         let raft = settings.raft.clone().allow_membership_changes().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };

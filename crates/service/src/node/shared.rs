@@ -227,10 +227,7 @@ impl Shared {
     }
 
     pub(super) fn set_disk_full(&self, is_full: bool) {
-        const MESSAGE: &str = "the disk is full: this node takes no writes until there is room. \
-            If interrupted snapshot transfers have filled a follower's disk, a restart does not free \
-            it: enlarge the volume, or replace the node, but only while the other members are a \
-            healthy majority";
+        const MESSAGE: &str = "the disk is full: this node takes no writes until there is room";
 
         let mut view = lock(&self.view);
         view.is_disk_full = is_full;
@@ -391,9 +388,6 @@ mod tests {
         let status = shared.status();
         assert_eq!((status.is_ready, status.unready_reason), (false, Some("the disk is full")));
         assert_eq!(status.warnings[0].kind, "disk-full");
-        for advice in ["interrupted snapshot transfers", "enlarge", "replace", "healthy majority"] {
-            assert!(status.warnings[0].message.contains(advice), "{advice}");
-        }
 
         shared.set_disk_full(false);
         let status = shared.status();

@@ -1,7 +1,8 @@
 //! Storage of the replay check's baseline in the write-ahead log: see `machine::replay`.
 //!
 //! Like the divergence marker of `replica`, a baseline is a chunk of a snapshot that is never
-//! completed, so Raft's recovery skips it. The newest record counts, and an empty one revokes.
+//! completed. A node hides it from Raft's recovery, which would discard it as abandoned. The newest
+//! record counts, and an empty one revokes.
 //!
 //! | event | record |
 //! |---|---|
@@ -24,14 +25,16 @@ use crate::machine::Baseline;
 /// No snapshot has this term, and the divergence marker has the next one.
 const TERM: Term = Term(u64::MAX - 1);
 
-/// Processes the next record of a recovered log.
-pub(crate) fn recover_baseline(baseline: &mut Option<Baseline>, record: &Record<Entry>) {
-    if let Record::Snapshot { position: Position { term: TERM, .. }, commands } = record {
-        *baseline = match commands.entries() {
-            [Entry::State(bytes)] => codec::decode_lenient(bytes, STATE_DEPTH_MAX).ok(),
-            _ => None,
-        };
-    }
+/// Processes the next record of a recovered log. Returns whether it is about the baseline.
+pub(crate) fn recover_baseline(baseline: &mut Option<Baseline>, record: &Record<Entry>) -> bool {
+    let Record::Snapshot { position: Position { term: TERM, .. }, commands } = record else {
+        return false;
+    };
+    *baseline = match commands.entries() {
+        [Entry::State(bytes)] => codec::decode_lenient(bytes, STATE_DEPTH_MAX).ok(),
+        _ => None,
+    };
+    true
 }
 
 fn encode(baseline: Option<&Baseline>) -> Record<Entry> {

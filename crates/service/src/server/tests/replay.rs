@@ -1,5 +1,9 @@
 //! The replay check, at a node that restarts with a build that applies old commands differently.
 
+use std::sync::Mutex;
+
+use transport::environment::{Seeded, StepMonitor};
+
 use super::comparison::Twice;
 use super::*;
 
@@ -113,6 +117,37 @@ fn stale_read_waits_for_check() {
     test.cluster.running(NODE).unwrap().machine().replay.borrow_mut().expect(Some(ahead), None);
     let read = test.call(NODE, Operation::ReadStale(count()));
     assert_eq!(read, Err(Error::NotExecuted(Reason::Timeout)));
+}
+
+#[test]
+fn start_does_not_discard_baseline() {
+    #[derive(Debug, Default)]
+    struct Discards(Mutex<Vec<Token>>);
+
+    impl StepMonitor for Discards {
+        fn step_limit(&self) -> Duration {
+            SECOND
+        }
+
+        fn discard(&self, records: &[Token]) {
+            self.0.lock().unwrap().extend(records);
+        }
+    }
+
+    let mut test = Test::new();
+    test.write_times(3);
+    test.prepare_stop(NODE);
+    test.run(SECOND);
+    let log = test.cluster.nodes()[&NODE].disk().durable().to_vec();
+    let last = log.last().unwrap().token;
+    let mut server = Server::recover(&settings::<Old>(NODE), log).unwrap();
+    assert!(server.stored_baseline.is_some());
+
+    let (discards, mut choices) = (Discards::default(), Seeded::new(0));
+    let mut effects = Effects::resume(last);
+    let cx = Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut effects);
+    server.step(Input::Start, &mut cx.with_monitor(&discards));
+    assert_eq!(*discards.0.lock().unwrap(), []);
 }
 
 #[test]
