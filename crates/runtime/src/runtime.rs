@@ -25,7 +25,7 @@ use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
-use crate::variants::Variants;
+use crate::variants;
 use crate::{Config, Error, ErrorSource, Handler, Notice};
 
 /// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
@@ -174,7 +174,7 @@ where
         let (log, mut process) =
             recover::<P>(&config, &mut directory, protocol).map_err(|error| data.explain(error))?;
         // A full disk must not prevent a start, which may free space.
-        if let Err(error) = Variants::of::<P::Record>().store(&directory.waiting) {
+        if let Err(error) = variants::store::<P::Record>(&directory.waiting) {
             let text = format_args!("the file `variants` cannot be written: {error}");
             notifier.notify(Notice::Warning(Warning::new("write-failed", text)));
         }
@@ -587,7 +587,7 @@ where
     let owner = Owner { cluster: config.cluster.clone(), node: config.node };
     let verified = VerifiedLog::read(directory.waiting.clone(), owner)?;
     if verified.newest().is_some() {
-        Variants::of::<P::Record>().check(&directory.waiting)?;
+        variants::check::<P::Record>(&directory.waiting)?;
     }
 
     let stream = verified.stream();

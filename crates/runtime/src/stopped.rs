@@ -18,7 +18,7 @@ use crate::in_use::{Access, RETRY_INTERVAL, WAIT_MAX};
 use crate::links::Directory;
 use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog, WaitingDir, accept_end};
 use crate::runtime::seed;
-use crate::variants::Variants;
+use crate::variants;
 use crate::{Error, lifecycle};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
@@ -67,7 +67,7 @@ impl StoppedLog {
 
         let dir = Arc::new(OsDir::new(directory));
         let verified = VerifiedLog::read(WaitingDir::new(dir.clone()), owner.clone())?;
-        Variants::of::<R>().check(&files.waiting)?;
+        variants::check::<R>(&files.waiting)?;
         let records = verified.stream().read(|records| records.collect())?;
         let newest = verified.newest().unwrap_or_default();
         let lost_end = verified.loss();

@@ -26,77 +26,56 @@ use serde::de::DeserializeOwned;
 
 use crate::Error;
 use crate::log::Dir;
-use probe::Type;
 
 const NAME: &str = "variants";
 
-/// The variants of the enums within a record type.
-pub(crate) struct Variants(Type);
-
-impl Variants {
-    pub(crate) fn of<R: DeserializeOwned>() -> Self {
-        Self(Type::of::<R>())
-    }
-
-    /// Fails if a variant in the file has another position in this build.
-    pub(crate) fn check(&self, dir: &dyn Dir) -> Result<(), Error> {
-        let text = read(dir).map_err(Error::io(format!("read {NAME}")))?;
-        let lines: Vec<Line<'_>> = text.lines().filter_map(Line::parse).collect();
-
-        for lines in lines.chunk_by(|one, other| one.path == other.path) {
-            let Some(found) = self.0.enum_at(&lines[0].path) else { continue };
-            for line in lines {
-                if let Some(&(_, current)) = found.variants.iter().find(|it| it.0 == line.name)
-                    && current != line.position
-                {
-                    let variant = format!("{}::{}", found.name, line.name);
-                    return Err(Error::VariantMoved { variant, stored: line.position, current });
-                }
-            }
+/// Fails if a variant in the file has another position within this build's record type `R`.
+pub(crate) fn check<R: DeserializeOwned>(dir: &dyn Dir) -> Result<(), Error> {
+    let text = read(dir).map_err(Error::io(format!("read {NAME}")))?;
+    for (stored, path, name) in text.lines().filter_map(parse_line) {
+        if let Some((enum_name, current)) = probe::variant::<R>(&path, name)
+            && current != stored
+        {
+            let variant = format!("{enum_name}::{name}");
+            return Err(Error::VariantMoved { variant, stored, current });
         }
-        Ok(())
     }
-
-    /// Writes the file, unless it is current.
-    pub(crate) fn store(&self, dir: &dyn Dir) -> io::Result<()> {
-        let text = self.describe();
-        if read(dir)? == text { Ok(()) } else { dir.replace(NAME, text.as_bytes()) }
-    }
-
-    /// Lists each enum once, under its shortest path.
-    fn describe(&self) -> String {
-        let mut text = String::new();
-        let mut seen = HashSet::new();
-        let mut paths = VecDeque::from([Vec::new()]);
-        while let Some(path) = paths.pop_front() {
-            let Some(shape) = self.0.shape_at(&path) else { continue };
-            if shape.type_name.is_some_and(|name| !seen.insert(name)) {
-                continue;
-            }
-
-            for (name, position) in self.0.enum_at(&path).into_iter().flat_map(|it| it.variants) {
-                let steps: Vec<String> = path.iter().map(usize::to_string).collect();
-                let _ = writeln!(text, "{position} /{} {name}", steps.join("/"));
-            }
-            paths.extend((0..shape.parts).map(|part| [&path[..], &[part]].concat()));
-        }
-        text
-    }
+    Ok(())
 }
 
-struct Line<'a> {
-    position: usize,
-    path: Vec<usize>,
-    name: &'a str,
+/// Writes the file, unless it is current.
+pub(crate) fn store<R: DeserializeOwned>(dir: &dyn Dir) -> io::Result<()> {
+    let text = describe::<R>();
+    if read(dir)? == text { Ok(()) } else { dir.replace(NAME, text.as_bytes()) }
 }
 
-impl<'a> Line<'a> {
-    fn parse(line: &'a str) -> Option<Self> {
-        let (position, rest) = line.split_once(" /")?;
-        let (path, name) = rest.split_once(' ')?;
-        let path = path.split_terminator('/').map(|step| step.parse().ok());
-        Some(Self { position: position.parse().ok()?, path: path.collect::<Option<_>>()?, name })
+/// Lists each enum once, under its shortest path.
+fn describe<R: DeserializeOwned>() -> String {
+    let mut text = String::new();
+    let mut seen = HashSet::new();
+    let mut paths = VecDeque::from([Vec::new()]);
+    while let Some(path) = paths.pop_front() {
+        let Some(shape) = probe::shape::<R>(&path) else { continue };
+        if shape.type_name.is_some_and(|name| !seen.insert(name)) {
+            continue;
+        }
+
+        let steps: Vec<String> = path.iter().map(usize::to_string).collect();
+        for name in shape.names.map_or(&[][..], |(_, variants)| variants) {
+            let Some((_, position)) = probe::variant::<R>(&path, name) else { continue };
+            let _ = writeln!(text, "{position} /{} {name}", steps.join("/"));
+        }
+        paths.extend((0..shape.parts).map(|part| [&path[..], &[part]].concat()));
     }
+    text
+}
+
+/// The position, the path and the name of a variant.
+fn parse_line(line: &str) -> Option<(usize, Vec<usize>, &str)> {
+    let (position, rest) = line.split_once(" /")?;
+    let (path, name) = rest.split_once(' ')?;
+    let path = path.split_terminator('/').map(|step| step.parse().ok());
+    Some((position.parse().ok()?, path.collect::<Option<_>>()?, name))
 }
 
 /// A missing file is empty, as in a directory of a release before 0.2.0.

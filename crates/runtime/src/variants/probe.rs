@@ -18,8 +18,6 @@ type Name = &'static str;
 type Names = &'static [Name];
 type Step<T> = Result<T, Stop>;
 
-pub(super) struct Type(fn(Probe<'_>) -> Option<Stop>);
-
 #[derive(Debug)]
 pub(super) struct Shape {
     /// `None` for a tuple or a struct, which cannot contain itself directly.
@@ -27,48 +25,35 @@ pub(super) struct Shape {
     /// An upper bound on the number of its fields or variants.
     pub(super) parts: usize,
     /// The name of an enum, and those of its variants, including aliases.
-    names: Option<(Name, Names)>,
+    pub(super) names: Option<(Name, Names)>,
 }
 
-pub(super) struct Enum {
-    pub(super) name: Name,
-    pub(super) variants: Vec<(Name, usize)>,
+/// The shape of the type at `path` within `T`.
+pub(super) fn shape<T: DeserializeOwned>(path: &[usize]) -> Option<Shape> {
+    let Stop::Shape(shape) = run::<T>(path, None)? else { return None };
+    Some(shape)
 }
 
-impl Type {
-    pub(super) fn of<T: DeserializeOwned>() -> Self {
-        Self(|probe| T::deserialize(probe).err())
-    }
+/// The name of the enum at `path` within `T`, and the position of its variant `name`.
+pub(super) fn variant<T: DeserializeOwned>(path: &[usize], name: &str) -> Option<(Name, usize)> {
+    let (enum_name, names) = shape::<T>(path)?.names?;
+    let index = names.iter().position(|it| *it == name)?;
+    let identify = |key| match run::<T>(path, Some(key))? {
+        Stop::Variant(identity) => Some(identity),
+        _ => None,
+    };
 
-    pub(super) fn shape_at(&self, path: &[usize]) -> Option<Shape> {
-        let Stop::Shape(shape) = self.run(path, None)? else { return None };
-        Some(shape)
-    }
+    // Aliases shift the list, so ask which position means the same as the name. A handwritten
+    // implementation may not tell its variants apart in this way.
+    let is_opaque = identify(Key::Position(0)) == identify(Key::Position(1));
+    let identity = identify(Key::Name(names[index])).filter(|_| !is_opaque);
+    let is_same = |&it: &usize| identity.is_some() && identify(Key::Position(it)) == identity;
+    Some((enum_name, (0..=index).find(is_same).unwrap_or(index)))
+}
 
-    pub(super) fn enum_at(&self, path: &[usize]) -> Option<Enum> {
-        let (name, names) = self.shape_at(path)?.names?;
-        let identify = |key| match self.run(path, Some(key))? {
-            Stop::Variant(identity) => Some(identity),
-            _ => None,
-        };
-
-        // Aliases shift the list, so ask which position means the same as each name. A handwritten
-        // implementation may not tell its variants apart in this way.
-        let by_position: Vec<_> = (0..names.len()).map(|it| identify(Key::Position(it))).collect();
-        let is_opaque = by_position.first() == by_position.get(1);
-        let position = |name| {
-            let identity = identify(Key::Name(name)).filter(|_| !is_opaque)?;
-            by_position.iter().position(|it| *it == Some(identity))
-        };
-        let variants = names.iter().enumerate();
-        let variants = variants.map(|(index, &name)| (name, position(name).unwrap_or(index)));
-        Some(Enum { name, variants: variants.collect() })
-    }
-
-    fn run(&self, path: &[usize], key: Option<Key>) -> Option<Stop> {
-        // A handwritten implementation may panic on a placeholder.
-        panic::catch_unwind(|| self.0(Probe { path: Some(path), key, depth: 0 })).ok()?
-    }
+fn run<T: DeserializeOwned>(path: &[usize], key: Option<Key>) -> Option<Stop> {
+    // A handwritten implementation may panic on a placeholder.
+    panic::catch_unwind(|| T::deserialize(Probe { path: Some(path), key, depth: 0 }).err()).ok()?
 }
 
 #[derive(Clone, Copy)]

@@ -30,8 +30,8 @@ build!(aliased: #[serde(alias = "Deposit", alias = "Add")] Credit(u8), Withdraw(
 /// The variant for which `New` is rejected on a log of `Old`.
 fn moved<Old: DeserializeOwned, New: DeserializeOwned>() -> Option<String> {
     let disk = SimulatedDisk::new(512);
-    Variants::of::<Old>().store(&disk).unwrap();
-    match Variants::of::<New>().check(&disk).err()? {
+    store::<Old>(&disk).unwrap();
+    match check::<New>(&disk).err()? {
         Error::VariantMoved { variant, .. } => Some(variant),
         other => panic!("{other}"),
     }
@@ -105,12 +105,12 @@ fn nested_enums_are_found() {
 fn file_of_release_is_understood() {
     let disk = SimulatedDisk::new(512);
     disk.replace(NAME, include_bytes!("../../tests/data/variants-0.2.0.txt")).unwrap();
-    assert_eq!(Variants::of::<Tree<appended::Op>>().check(&disk), Ok(()));
-    assert!(Variants::of::<Tree<inserted::Op>>().check(&disk).is_err());
+    assert_eq!(check::<Tree<appended::Op>>(&disk), Ok(()));
+    assert!(check::<Tree<inserted::Op>>(&disk).is_err());
 }
 
 #[test]
 fn each_enum_is_listed_once() {
-    let text = Variants::of::<Tree<old::Op>>().describe();
+    let text = describe::<Tree<old::Op>>();
     assert!(text.lines().eq(include_str!("../../tests/data/variants-0.2.0.txt").lines()), "{text}");
 }
