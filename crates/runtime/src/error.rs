@@ -118,7 +118,7 @@ pub enum Error {
     /// This build has inserted, removed or moved a variant of an enum within its records, so stored
     /// values would decode as other ones. Nothing was changed.
     #[error(
-        "the log stores `{variant}` as variant {stored}, but this build has it at {current}, so old records would change their meaning. Restore the order, and add new variants at the end"
+        "the log stores `{variant}` as variant {stored}, but this build has it at {current}, so old records would change their meaning. Restore the order, and add new variants at the end. If only the name has passed to a new variant, delete the file `variants`"
     )]
     #[non_exhaustive]
     VariantMoved {

@@ -102,7 +102,11 @@ impl Log {
             return Ok(true);
         };
 
-        let write = || self.dir.write_synced(PARTIAL, &bytes).map(drop);
+        // An incomplete copy must not keep the last free space.
+        let write = || {
+            let written = self.dir.write_synced(PARTIAL, &bytes).map(drop);
+            written.inspect_err(|_| drop(self.dir.remove(PARTIAL)))
+        };
         match write() {
             // The attempts to allocate the spare take all the space that a full disk has left.
             Err(error) if spare::is_full(&error) => {
