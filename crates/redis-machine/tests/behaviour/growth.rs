@@ -74,6 +74,42 @@ fn command_beyond_bound_has_no_effect() {
 }
 
 #[test]
+fn stream_command_beyond_bound_has_no_effect() {
+    let (mut store, large) = (limited(), "x".repeat(1 << 20));
+    let keys: Vec<String> = (0..100).map(|key| key.to_string()).collect();
+    let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+    store.text(&["DEL", "large"]);
+    for key in &keys {
+        store.text(&["XGROUP", "CREATE", key, "g", "0", "MKSTREAM"]);
+    }
+    store.text(&["XADD", "0", "1-1", "field", &large]);
+    let read = |consumer| ["XREADGROUP", "GROUP", "g", consumer, "COUNT", "1", "STREAMS"];
+    assert!(store.text(&[&read("c")[..], &["0", ">"]].concat()).starts_with("*1"));
+
+    // Each stream stores the consumer's name, and each repetition returns the entry.
+    for call in [
+        [&read(&large)[..], &keys, &["0"; 100]].concat(),
+        [&read("c")[..], &["0"; 200]].concat(),
+        [&["XCLAIM", "0", "g", "other", "0"][..], &["1-1"; 100]].concat(),
+    ] {
+        assert_rejected(&mut store, |store| store.text(&call));
+    }
+    assert!(store.text(&["XCLAIM", "0", "g", "other", "0", "1-1"]).starts_with("*1"));
+}
+
+#[test]
+fn float_increments_count_towards_bound() {
+    // Each result has 4,001 digits.
+    let keys: Vec<String> = (0..10_000).map(|key| key.to_string()).collect();
+    for prefix in [&["INCRBYFLOAT"][..], &["HINCRBYFLOAT", "hash"]] {
+        let calls: Vec<_> = keys.iter().map(|key| [prefix, &[key, "1e4000"]].concat()).collect();
+        let mut store = limited();
+        assert_rejected(&mut store, |store| transaction(store, &calls));
+        assert!(transaction(&mut store, &calls[..10]).starts_with("*10"));
+    }
+}
+
+#[test]
 fn replies_of_entry_are_bounded() {
     let mut store = limited();
     let mget = [&["MGET"][..], &["large"; 1_000]].concat();

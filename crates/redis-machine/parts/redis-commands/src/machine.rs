@@ -418,8 +418,10 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
                     outcome
                 };
                 let outcome = match spec.amplification {
-                    Amplification::Unbounded => keys.run_bounded(true, out, write),
-                    Amplification::None | Amplification::Bounded => write(keys, out),
+                    Amplification::Unbounded if !stream::is_short_group_read(call) => {
+                        keys.run_bounded(true, out, write)
+                    }
+                    _ => write(keys, out),
                 };
                 keys.signal_touched(spec, call);
                 outcome

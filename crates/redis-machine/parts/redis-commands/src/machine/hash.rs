@@ -20,7 +20,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("HGET", 3, ONE, hget).since(V3),
     read("HGETALL", 2, ONE, hgetall).since(V3),
     write("HINCRBY", 4, ONE, hincrby).may_grow().since(V3),
-    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).may_grow().since(V3),
+    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).may_grow().since(V3).amplifies(),
     read("HKEYS", 2, ONE, hkeys).since(V3),
     read("HLEN", 2, ONE, hlen).since(V3),
     read("HMGET", -3, ONE, hmget).since(V3),

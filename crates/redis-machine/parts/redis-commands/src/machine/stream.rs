@@ -35,6 +35,7 @@ mod value;
 
 pub(super) use read::block_ms;
 pub(super) use read::first_key;
+pub(super) use read::is_short_group_read;
 pub(super) use read::waiting::{Interest, interests, last_ids, read_now};
 use trim::Trim;
 pub(super) use value::{Requests, Stream};
@@ -43,7 +44,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("XACK", -4, ONE, groups::xack).since(V4).with_argument_cost(2 * CHANGE),
     write("XADD", -5, ONE, xadd).may_grow().since(V4),
     write("XAUTOCLAIM", -6, ONE, claim::xautoclaim).since(V4).amplifies(),
-    write("XCLAIM", -6, ONE, claim::xclaim).since(V4).amplifies(),
+    write("XCLAIM", -6, ONE, claim::xclaim).since(V4).copies(),
     write("XDEL", -3, ONE, xdel).since(V4),
     write("XGROUP", -2, SECOND, groups::xgroup).since(V4),
     reader("XINFO", -2, SECOND, info::xinfo).since(V4),
@@ -51,7 +52,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     reader("XPENDING", -3, ONE, groups::xpending).since(V4),
     reader("XRANGE", -4, ONE, xrange).since(V4),
     reader("XREAD", -4, NONE, read::xread).since(V4),
-    write("XREADGROUP", -7, NONE, read::xreadgroup).since(V4).amplifies(),
+    write("XREADGROUP", -7, NONE, read::xreadgroup).since(V4).copies(),
     reader("XREVRANGE", -4, ONE, xrange).since(V4),
     write("XSETID", -3, ONE, xsetid).since(V4),
     write("XTRIM", -4, ONE, xtrim).since(V4),

@@ -23,7 +23,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("GETSET", 3, ONE, getset).may_grow(),
     write("INCR", 2, ONE, incr).may_grow(),
     write("INCRBY", 3, ONE, incr).may_grow(),
-    write("INCRBYFLOAT", 3, ONE, incrbyfloat).may_grow(),
+    write("INCRBYFLOAT", 3, ONE, incrbyfloat).may_grow().amplifies(),
     read("MGET", -2, ALL, mget),
     write("MSET", -3, PAIRS, mset).may_grow(),
     write("MSETNX", -3, PAIRS, mset).may_grow(),

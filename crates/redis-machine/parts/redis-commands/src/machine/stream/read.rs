@@ -32,6 +32,14 @@ pub(in super::super) fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
     index_after("BLOCK", call).and_then(|at| call.get(at)).copied()
 }
 
+/// Whether a call is an `XREADGROUP` of a few entries from one stream. It adds little memory, so
+/// the usual request of a queue's consumer needs no undo log.
+pub(in super::super) fn is_short_group_read(call: Args<'_>) -> bool {
+    const COUNT_MAX: usize = 1_000;
+    call[0] == b"XREADGROUP"
+        && Query::read(call).is_ok_and(|query| query.keys.len() == 1 && query.count() <= COUNT_MAX)
+}
+
 /// The index of the argument that follows `option`.
 fn index_after(option: &str, call: &[&[u8]]) -> Option<usize> {
     let mut at = 1;
