@@ -73,7 +73,7 @@ fn majority_of_new_cluster_has_all_commands() {
         (&["SETTINGS", "script-max-steps", "5000"], false, "+OK"),
         (&["MEET", "store-4:6379", "store-4:7379"], false, ":4"),
         (&["HLEN", "hash"], true, ":0"),
-        (&["SETTINGS"], true, "+script-max-steps="),
+        (&["SETTINGS"], true, "+maxmemory=0 "),
     ];
 
     // Each request arrives before the first election. Either node may win that.

@@ -175,6 +175,14 @@ impl Settings {
         out.status(&pairs.chain(default).collect::<Vec<_>>().join(" "));
     }
 
+    /// Appends the reply to `SETTINGS`, with the leader's options for the memory settings that the
+    /// cluster lacks.
+    pub fn report_with(&self, options: MemoryOptions, replies: &mut Vec<u8>) {
+        let Memory { bytes_max, eviction } = self.memory(options);
+        let bytes_max = self.bytes_max.or(Some(bytes_max as u64));
+        Self { bytes_max, eviction: Some(eviction), ..*self }.report(&mut Replies::new(replies, 2));
+    }
+
     fn limits(&self) -> impl Iterator<Item = (&'static str, String)> {
         let limits = [
             self.bytes_max.map(|bytes| ("maxmemory", bytes.to_string())),
