@@ -9,8 +9,8 @@ x-node: &node
     CONCORD_INITIAL_MEMBERS: concord-0,concord-1,concord-2
     # Set this after the first start, from `redis-cli cluster id`: no node then founds a second cluster.
     CONCORD_CLUSTER_ID: ""
-    # The limit for the keys. The machine needs four times as much for each node, plus 512 MiB.
-    CONCORD_MEMORY_MAX: 256Mi
+    # The number of nodes on this machine, which divides the default memory limit.
+    CONCORD_MEMORY_SHARES: "3"
     CONCORD_PASSWORD_FILE: /run/secrets/password
   secrets: [password]
   read_only: true

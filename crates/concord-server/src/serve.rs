@@ -145,6 +145,9 @@ pub struct Serve {
     /// memory that the process may use; none in a cluster founded before 0.2.0]
     #[arg(long, value_name = "BYTES", value_parser = units::bytes)]
     memory_max: Option<usize>,
+    /// The number of nodes that share this machine's memory. It divides the default memory limit.
+    #[arg(long, value_name = "NODES", default_value_t = 1, conflicts_with = "local")]
+    memory_shares: u32,
     /// Eviction policy at the memory limit, for caches.
     #[arg(long, value_name = "POLICY", requires = "memory_max", value_parser = policies())]
     #[arg(default_value = "noeviction")]
@@ -173,9 +176,6 @@ pub struct Serve {
     /// The number of entries between snapshots, for tests.
     #[arg(long, hide = true, value_name = "ENTRIES")]
     snapshot_entries: Option<u64>,
-    /// The number of nodes that share this machine's memory.
-    #[arg(long, hide = true, value_name = "NODES", default_value_t = 1, conflicts_with = "local")]
-    memory_shares: u32,
     /// Exit when standard input closes, which means that the parent process has exited.
     #[arg(long, hide = true)]
     until_eof: bool,

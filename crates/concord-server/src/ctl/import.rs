@@ -15,7 +15,7 @@
 //! | absent | none | set the marker, run all passes, delete the marker | the same |
 //! | absent | some | reject | run the passes beside the other clients |
 //! | of this source | any | as in the first row | run the passes, delete the marker |
-//! | of another source | any | reject | run the passes, delete the marker |
+//! | of another source | any | reject | run the passes, keep the marker |
 //!
 //! An import with `--replace` stays a guest, so that several can overlap.
 //!
@@ -227,7 +227,7 @@ impl Import {
 
 impl Run {
     fn run_passes(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<Ending> {
-        self.begin_load(name, replaces, contents)?;
+        let owns_marker = self.begin_load(name, replaces, contents)?;
         self.warn_of_memory(replaces && contents != Contents::OwnImport)?;
 
         let (mut libraries, mut libraries_failed) = (0, 0);
@@ -244,12 +244,18 @@ impl Run {
             self.report_extra_keys()?;
         }
 
-        if contents != Contents::Live {
+        if owns_marker {
             self.execute(&[b"DEL", MARKER.as_bytes()])?;
         }
 
         self.progress.clear();
         self.source.notes.iter().for_each(|note| log!("note: {note}"));
+        if contents == Contents::OtherImport {
+            log!(
+                "note: an import from another source was unfinished. Clients get LOADING until it \
+                 ends, or you accept its keys with DEL {MARKER}"
+            );
+        }
         say!("{name}: {verified} keys and {libraries} function libraries copied and verified");
         if self.failed.is_empty() && libraries_failed == 0 {
             return Ok(Ending::Holds);
@@ -262,18 +268,19 @@ impl Run {
         Ok(Ending::Violated)
     }
 
-    /// Keeps the other clients out, unless the import runs beside live keys.
-    fn begin_load(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<()> {
+    /// Keeps the other clients out, unless the import runs beside live keys. Returns `true` if the
+    /// marker is that of this source.
+    fn begin_load(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<bool> {
         let client = self.target.server.client();
         if !replaces {
             load::enter_as_owner(client)?;
         } else if contents != Contents::Empty {
-            return Ok(());
+            return Ok(contents == Contents::OwnImport);
         }
         match load::begin(client, MARKER, name, 0) {
             // A client or another import has just written the first key.
-            Err(error) if replaces && error.to_string() == NOT_EMPTY => Ok(()),
-            outcome => outcome,
+            Err(error) if replaces && error.to_string() == NOT_EMPTY => Ok(false),
+            outcome => outcome.map(|()| true),
         }
     }
 

@@ -234,6 +234,7 @@ fn interrupted_restore_keeps_clients_out_until_it_ends() {
         assert!(reply.starts_with("-LOADING a restore"), "{command}: {reply}");
     }
     assert!(store.node.request("INFO").contains("loading:1\r"));
+    assert_eq!(store.node.request("PING"), "+PONG", "a liveness check must not restart the node");
 
     store.shell("ctl restore file").expect(0, &["3 keys"]);
     let late = store.client.call(&[b"SET", b"0", b"late"]);
@@ -292,6 +293,21 @@ fn new_cluster_has_default_memory_limit() {
     let default = limit(&[]);
     assert!((1..default).contains(&limit(&["--memory-shares", "1000"])));
     assert_eq!([limit(&["--memory-max", "1M"]), limit(&["--memory-max", "0"])], [1 << 20, 0]);
+}
+
+#[test]
+fn every_node_reports_limit_of_leader() {
+    let site = Site::new();
+    let limits = ["1000000", "2000000", "3000000"];
+    let _nodes = [1, 2, 3].map(|id| site.member(id, site.ports, &["--memory-max", limits[id - 1]]));
+    wait_for("one limit", || {
+        let mut found = site.ports.into_iter().map(|port| {
+            let reply = Client::connect(port)?.call(&[b"CONFIG", b"GET", b"maxmemory"]);
+            limits.into_iter().find(|limit| format!("{reply:?}").contains(limit))
+        });
+        let first = found.next()??;
+        found.all(|limit| limit == Some(first)).then_some(())
+    });
 }
 
 #[test]

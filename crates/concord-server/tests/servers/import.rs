@@ -268,6 +268,21 @@ fn interrupted_import_leaves_no_partial_key() {
 }
 
 #[test]
+fn replace_ends_only_load_of_own_source() {
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    pair.source.run("SET key 1");
+    let own = format!("127.0.0.1:{}/0", pair.source_port);
+    for (source, expected) in [("other:6379/0", "LOADING"), (&own, "\"1\"")] {
+        pair.target.run(&format!(
+            "FLUSHALL; CLUSTER LOADER 7; CLUSTER LOAD concord:import {source} 0; RESET"
+        ));
+        pair.import(&["--replace"]).expect(0, &["1 keys"]);
+        let reply = pair.target.call(&[b"GET", b"key"]);
+        assert!(format!("{reply:?}").contains(expected), "{reply:?}");
+    }
+}
+
+#[test]
 fn replace_keeps_clients_out_only_of_empty_cluster() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.source.run("SET key 1");
