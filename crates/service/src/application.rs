@@ -82,6 +82,9 @@ pub(crate) trait InMemory: Application {
 
     /// See [`codec::digest`]. Returns `None` if the state cannot be serialized.
     fn default_digest(&self, only: Option<&Shape>) -> Option<(u64, Shape)>;
+
+    /// The shape of the `Default` state. It depends only on the build, so no divergence changes it.
+    fn initial_shape(&self) -> Shape;
 }
 
 /// The storage methods of [`DiskService`].
@@ -139,6 +142,10 @@ impl<S: Service> InMemory for S {
 
     fn default_digest(&self, only: Option<&Shape>) -> Option<(u64, Shape)> {
         codec::digest(self, only)
+    }
+
+    fn initial_shape(&self) -> Shape {
+        codec::digest(&S::default(), None).map(|(_, shape)| shape).unwrap_or_default()
     }
 }
 

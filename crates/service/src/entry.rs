@@ -160,7 +160,7 @@ pub(crate) enum Call {
 /// The table of digests and verdicts at one node.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) struct Digests {
-    /// The version of this crate's digest, and the `VERSION` of the sender's build.
+    /// The definition of the digests, and the `VERSION` of the sender's build.
     pub(crate) definition: u32,
     pub(crate) version: u32,
     pub(crate) rows: Vec<Bytes>,

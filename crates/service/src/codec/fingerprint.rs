@@ -12,12 +12,16 @@
 //! | a map | no | yes |
 //! | a struct | no | no: a new build writes one for a new `Option` field |
 //!
+//! A digest also ignores a *blank* field (zero, false or empty), which a new build writes for a new
+//! `#[serde(default)]` field. It treats the entries of a flattened map as those of any other map.
+//!
 //! Only the node that receives a write computes its fingerprint, so replicas cannot disagree on it.
 //! It is stored with the key, and compared with those of later builds: never change the algorithm.
 
 use std::any::type_name;
 use std::cell::RefCell;
 use std::collections::{LinkedList, VecDeque};
+use std::sync::LazyLock;
 
 use serde::ser::{self, Serialize, Serializer};
 
@@ -32,6 +36,22 @@ type Hashed = Result<u64, Error>;
 type Name = &'static str;
 
 const NULL: u64 = Kind::Null.seed();
+
+/// The hashes of the blank values. A struct with only blank fields is blank too.
+static BLANKS: LazyLock<[u64; 10]> = LazyLock::new(|| {
+    [
+        NULL,
+        pair(Kind::Boolean.seed(), 0),
+        Kind::Positive.hash(&0_u128.to_le_bytes()),
+        pair(Kind::Float.seed(), 0),
+        text(""),
+        Kind::Bytes.hash(&[]),
+        Kind::List.seed(),
+        Kind::Set.seed(),
+        Kind::Map.seed(),
+        Kind::Struct.seed(),
+    ]
+});
 
 pub(crate) fn fingerprint<T: Serialize>(command: &T) -> Result<u64, String> {
     Scope::ROOT.hash(command).map_err(|error| error.to_string())
@@ -57,10 +77,12 @@ struct Scope<'a, 'b> {
     survey: Option<&'a RefCell<Survey<'b>>>,
     /// The hash of the name of the innermost field or variant around the value.
     parent: u64,
+    /// The number of collections between that field or variant and the value.
+    depth: u64,
 }
 
 impl Scope<'_, '_> {
-    const ROOT: Self = Self { has_lists: true, survey: None, parent: 0 };
+    const ROOT: Self = Self { has_lists: true, survey: None, parent: 0, depth: 0 };
 
     fn hash<T: Serialize + ?Sized>(self, value: &T) -> Hashed {
         let owner = Owner { name: type_name::<T>(), size: size_of_val(value) };
@@ -68,7 +90,11 @@ impl Scope<'_, '_> {
     }
 
     const fn inside(self, parent: u64) -> Self {
-        Self { parent, ..self }
+        Self { parent, depth: 0, ..self }
+    }
+
+    fn is_blank(self, hash: u64) -> bool {
+        self.survey.is_some() && BLANKS.contains(&hash)
     }
 
     /// Records a field of a struct. Returns whether it counts.
@@ -156,16 +182,31 @@ struct Collection<'a, 'b> {
     hash: u64,
     /// In a map: the hash of the key whose value comes next.
     key: u64,
+    /// Whether that key is the name of a field, and not data.
+    is_field: bool,
+    is_first_field: bool,
+    /// In a variant of a tagged enum: the hash of its name. Otherwise zero.
+    tag: u64,
 }
 
 impl<'a, 'b> Hasher<'a, 'b> {
     const fn open(self, kind: Kind) -> Collection<'a, 'b> {
-        Collection { scope: self.scope, kind, hash: kind.seed(), key: 0 }
+        let scope = Scope { depth: self.scope.depth + 1, ..self.scope };
+        let hash = kind.seed();
+        Collection { scope, kind, hash, key: 0, is_field: true, is_first_field: true, tag: 0 }
+    }
+
+    fn open_sequence(self, is_list: bool) -> Collection<'a, 'b> {
+        if let Some(survey) = self.scope.survey {
+            survey.borrow_mut().visit_sequence(pair(self.scope.parent, self.scope.depth), is_list);
+        }
+        self.open(if is_list { Kind::List } else { Kind::Set })
     }
 
     fn open_variant(self, kind: Kind, variant: Name) -> Collection<'a, 'b> {
         let name = text(variant);
-        Collection { scope: self.scope.inside(name), kind, hash: pair(name, kind.seed()), key: 0 }
+        let scope = self.scope.inside(name);
+        Collection { scope, hash: pair(name, kind.seed()), ..self.open(kind) }
     }
 }
 
@@ -180,14 +221,33 @@ impl Collection<'_, '_> {
     fn add_entry<T: Serialize + ?Sized>(&mut self, key: u64, value: &T) -> Result<(), Error> {
         if self.kind == Kind::Map {
             self.add(pair(key, self.scope.hash(value)?));
+        } else if !self.is_field {
+            let scope = self.scope.inside(pair(self.scope.parent, Kind::Map.seed()));
+            self.add(pair(key, scope.hash(value)?));
         } else if self.scope.visit(key) {
-            let value = self.scope.inside(key).hash(value)?;
-            if value != NULL {
+            let value = self.scope.inside(key ^ self.tag).hash(value)?;
+            if value != NULL && !self.scope.is_blank(value) {
                 self.add(pair(key, value));
             }
+
+            // Each variant of a tagged enum has its own fields.
+            if self.is_first_field && is_tag::<T>() {
+                self.tag = value;
+                self.scope = self.scope.inside(pair(self.scope.parent, value));
+            }
         }
+        self.is_first_field = false;
         Ok(())
     }
+}
+
+/// Whether it is the type in which serde passes a name. A value that a state owns is never a `str`.
+fn is_name<T: ?Sized>() -> bool {
+    type_name::<T>() == type_name::<str>()
+}
+
+fn is_tag<T: ?Sized>() -> bool {
+    is_name::<T>() || type_name::<T>().ends_with("::AdjacentlyTaggedEnumVariant")
 }
 
 fn text(text: &str) -> u64 {
@@ -263,7 +323,9 @@ impl<'a, 'b> Serializer for Hasher<'a, 'b> {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Hashed {
-        self.scope.hash(value)
+        // `Some(0)` must differ from `None`.
+        let hash = self.scope.hash(value)?;
+        Ok(if self.scope.is_blank(hash) { pair(NULL, hash) } else { hash })
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Hashed {
@@ -284,7 +346,7 @@ impl<'a, 'b> Serializer for Hasher<'a, 'b> {
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Hashed {
         let is_list = self.scope.has_lists && self.owner.holds_list::<I>();
-        let mut sequence = self.open(if is_list { Kind::List } else { Kind::Set });
+        let mut sequence = self.open_sequence(is_list);
         for item in items {
             sequence.add(sequence.scope.hash(&item)?);
         }
@@ -292,7 +354,7 @@ impl<'a, 'b> Serializer for Hasher<'a, 'b> {
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Collection<'a, 'b>, Error> {
-        Ok(self.open(Kind::Set))
+        Ok(self.open_sequence(false))
     }
 
     fn serialize_tuple(self, _: usize) -> Result<Collection<'a, 'b>, Error> {
@@ -392,6 +454,7 @@ impl ser::SerializeMap for Collection<'_, '_> {
     type Error = Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
+        self.is_field = self.scope.survey.is_none() || is_name::<T>();
         self.scope.hash(key).map(|key| self.key = key)
     }
 

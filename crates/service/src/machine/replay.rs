@@ -15,7 +15,7 @@
 //! |---|---|---|
 //! | is equal, by either digest | passes | the replies decide |
 //! | differs | fails | fails |
-//! | is not comparable: it has lost a field, or the build has another kind of digest | the replies decide | the replies decide |
+//! | is not comparable: it has lost a field, a sequence has another type, or the build has another kind of digest | the replies decide | the replies decide |
 //!
 //! # Invariant
 //!
@@ -31,8 +31,8 @@ use crate::application::InMemory;
 use crate::codec::{self, Shape};
 use crate::error::Halt;
 
-/// How many snapshots a baseline covers. A replay begins at the last complete one, which may precede
-/// some that have failed.
+/// How many snapshots a baseline covers. The last complete one, at which a replay begins, is always
+/// among them.
 const STARTS_MAX: usize = 4;
 
 /// What a node had after one entry. It is stored as CBOR.
@@ -45,8 +45,7 @@ pub(crate) struct Baseline {
     replies: Vec<(u64, u64)>,
     /// The result of `Service::digest`.
     custom: Option<u64>,
-    /// The default digest. It is absent if the shape is incomplete, and at a comparison that has
-    /// used `Service::digest`.
+    /// The default digest. It is absent if the shape is incomplete.
     state: Option<(u64, Shape)>,
 }
 
@@ -56,6 +55,8 @@ pub(crate) struct Replay {
     replies: u64,
     /// The indexes of the latest snapshots, each with that sum.
     starts: VecDeque<(u64, u64)>,
+    /// The index of the last complete snapshot.
+    complete: u64,
     baseline: Option<Baseline>,
     is_pending: bool,
     /// The index of a baseline that need not be reproduced.
@@ -73,7 +74,15 @@ enum Finding {
 impl Replay {
     pub(super) fn new(version: u32) -> Self {
         let starts = VecDeque::from([(0, 0)]);
-        Self { version, replies: 0, starts, baseline: None, is_pending: false, accepted: None }
+        Self {
+            version,
+            replies: 0,
+            starts,
+            complete: 0,
+            baseline: None,
+            is_pending: false,
+            accepted: None,
+        }
     }
 
     /// Sets the baseline from the log, before anything is applied.
@@ -90,26 +99,34 @@ impl Replay {
     /// Records that a snapshot of the state after the entry `index` has begun.
     pub(super) fn on_snapshot(&mut self, index: u64) {
         if self.starts.len() == STARTS_MAX {
-            self.starts.pop_front();
+            let is_oldest_needed = self.starts[0].0 == self.complete;
+            self.starts.remove(usize::from(is_oldest_needed));
         }
         self.starts.push_back((index, self.replies));
+    }
+
+    /// Records that a replay would now begin after the entry `index`.
+    pub(crate) const fn on_checkpoint(&mut self, index: u64) {
+        self.complete = index;
     }
 
     /// Records that a snapshot has replaced the state.
     pub(super) fn on_load(&mut self, index: u64) {
         self.starts = VecDeque::from([(index, self.replies)]);
+        self.complete = index;
         self.is_pending &= self.baseline.as_ref().is_some_and(|baseline| index < baseline.index);
     }
 
     /// Takes a baseline at a comparison, and returns the digest to compare.
     pub(super) fn record_comparison(&mut self, index: u64, state: &dyn InMemory) -> Option<Digest> {
         let custom = state.custom_digest();
-        let default = if custom.is_some() { None } else { state.default_digest(None) };
-        let digest = default.as_ref().map(|(hash, _)| Digest::standard(*hash));
+        let default = state.default_digest(None);
+        let hash = default.as_ref().map(|(hash, _)| *hash);
         self.record(index, custom, default);
-        custom.map(Digest::custom).or(digest)
+        custom.map(Digest::custom).or_else(|| Some(Digest::shaped(hash?, &state.initial_shape())))
     }
 
+    /// A baseline has both digests, so that the next build may change its own.
     fn record(&mut self, index: u64, custom: Option<u64>, default: Option<(u64, Shape)>) {
         if !self.is_pending {
             let replies = self.replies_by_start().collect();
@@ -128,6 +145,12 @@ impl Replay {
             self.baseline = None;
         } else if !self.reproduces(baseline, state) {
             return Err(Halt::Replay { index: baseline.index });
+        }
+
+        // The next replay may begin at a snapshot that has begun during this one.
+        let replies = self.replies_by_start().collect();
+        if let Some(baseline) = &mut self.baseline {
+            baseline.replies = replies;
         }
         self.is_pending = false;
         Ok(())
@@ -181,14 +204,14 @@ impl Baseline {
         // A service may add a digest because its serde form depends on more than its state.
         let has_new_digest = custom.is_some() && self.custom.is_none();
         let is_reshaped = shape.lacks_field_of(recorded_shape)
+            || shape.orders_unlike(recorded_shape)
             || !is_same_version && shape.has_fields() != recorded_shape.has_fields();
         if has_new_digest || is_reshaped { Finding::Incomparable } else { Finding::Different }
     }
 }
 
 impl StateMachine {
-    /// Takes a baseline before a stop. It has both digests, so that the next build may change its
-    /// own.
+    /// Takes a baseline before a stop.
     pub(crate) fn take_baseline(&self) {
         if let State::Memory(state, _) = &self.state
             && self.halt.is_none()

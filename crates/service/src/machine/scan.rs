@@ -12,7 +12,7 @@ use replica::Plan;
 use replica::comparison::{self, Scanned};
 
 use super::{State, StateMachine};
-use crate::codec::DIGEST_DEFINITION;
+use crate::codec::{DIGEST_DEFINITION, Shape};
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
 
@@ -27,8 +27,6 @@ const BACKLOG_GAP: Duration = Duration::from_secs(10);
 /// The digest algorithm ID for `Service::digest`.
 const CUSTOM_DEFINITION: u32 = u32::MAX;
 
-type FromHash = fn(u64) -> Digest;
-
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Digest {
     pub(crate) definition: u32,
@@ -36,12 +34,15 @@ pub(crate) struct Digest {
 }
 
 impl Digest {
-    pub(crate) const DEFINITIONS: [(u32, FromHash); 2] =
-        [(DIGEST_DEFINITION, Self::standard), (CUSTOM_DEFINITION, Self::custom)];
-
-    /// The default digest of a state in memory, or that of a database.
+    /// The digest of a database.
     pub(crate) const fn standard(hash: u64) -> Self {
         Self { definition: DIGEST_DEFINITION, hash }
+    }
+
+    /// The default digest of a state in memory. Builds whose `initial` states have other fields are
+    /// not compared. The low byte of the definition identifies the algorithm.
+    pub(super) fn shaped(hash: u64, initial: &Shape) -> Self {
+        Self { definition: (initial.hash() as u32) << 8 | DIGEST_DEFINITION, hash }
     }
 
     pub(super) const fn custom(hash: u64) -> Self {

@@ -62,6 +62,7 @@ impl Server {
 
     /// Writes the baseline in any case, if a replay would reach it.
     pub(super) fn renew_baseline(&mut self, cx: &mut Cx<'_>) {
+        self.machine().replay.borrow_mut().on_checkpoint(self.snapshot_index());
         if self.baseline_index().is_some_and(|index| index > self.snapshot_index()) {
             self.write_baseline(cx);
         }

@@ -11,7 +11,9 @@
 //! # Invariants
 //!
 //! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may
-//!   encode an equal state differently. All digests in a note use the same algorithm.
+//!   encode an equal state differently. All digests in a note have the same definition.
+
+use std::collections::BTreeSet;
 
 use replica::comparison::{Comparison, Comparisons};
 use replica::{Forward, Message, MessageOf};
@@ -93,11 +95,12 @@ impl Server {
     ) -> bool {
         let Message::Forward(forward) = message else { return false };
         let Some(Call::Digests(note)) = forward.noted() else { return false };
-        let known = Digest::DEFINITIONS.into_iter().find(|(number, _)| *number == note.definition);
-        if let Some((_, digest)) = known
-            && note.version == self.settings.build.version
-        {
-            let rows = note.rows.iter().filter_map(|row| Comparison::decode(row, digest));
+        if note.version == self.settings.build.version {
+            let rows = note.rows.iter().filter_map(|row| {
+                let mut row = Comparison::decode(row, Digest::standard)?;
+                row.digest.definition = note.definition;
+                Some(row)
+            });
             self.comparisons.merge(from, &rows.collect::<Vec<_>>(), self.replica.raft(), cx);
             self.run_comparisons(cx);
         }
@@ -123,14 +126,13 @@ impl Server {
     }
 
     fn send_digests(&self, peer: NodeId, cx: &mut Cx<'_>) {
-        for (definition, _) in Digest::DEFINITIONS {
+        let definitions = self.comparisons.rows().iter().map(|row| row.digest.definition);
+        for definition in definitions.collect::<BTreeSet<_>>() {
             let rows = self.comparisons.rows().iter();
             let rows = rows.filter(|row| row.digest.definition == definition);
             let rows: Vec<_> = rows.map(|row| row.encode(|digest| digest.hash).into()).collect();
-            if !rows.is_empty() {
-                let note = Digests { definition, version: self.settings.build.version, rows };
-                cx.send_early(peer, Message::Forward(Forward::note(Call::Digests(note))));
-            }
+            let note = Digests { definition, version: self.settings.build.version, rows };
+            cx.send_early(peer, Message::Forward(Forward::note(Call::Digests(note))));
         }
     }
 

@@ -164,6 +164,28 @@ fn digest_is_stable() {
     let hashes = (hash, of(&shape), reply_fingerprint(&state).unwrap());
     assert_eq!(
         (DIGEST_DEFINITION, hashes),
-        (2, (13_795_832_234_634_377_887, 652_462_592_216_496_329, 12_672_978_445_567_613_624))
+        (2, (13_795_832_234_634_377_887, 14_400_880_833_504_599_379, 12_672_978_445_567_613_624))
     );
+}
+
+#[test]
+fn digest_ignores_blank_fields() {
+    #[derive(Serialize)]
+    struct Old {
+        id: u8,
+    }
+    #[derive(Serialize)]
+    struct New<T> {
+        id: u8,
+        added: T,
+    }
+    fn is_ignored<T: Serialize>(added: T) -> bool {
+        let new = digest(&vec![New { id: 1, added }], None).unwrap();
+        new.0 == digest(&vec![Old { id: 1 }], None).unwrap().0
+    }
+
+    assert!(is_ignored(0) && is_ignored(0.0) && is_ignored(false) && is_ignored(String::new()));
+    assert!(is_ignored(Vec::<u8>::new()) && is_ignored(HashMap::<u8, u8>::new()));
+    assert!(is_ignored(HashSet::<u8>::new()) && is_ignored(Old { id: 0 }));
+    assert!(!is_ignored(1) && !is_ignored(Some(0)) && !is_ignored(vec![0]));
 }

@@ -1,6 +1,6 @@
 //! Which builds pass the replay check.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::*;
 
@@ -141,4 +141,108 @@ fn later_snapshot_ends_check() {
     let mut log = replaying::<Plain>(1, baseline::<Plain>());
     log.load(&replaying::<Plain>(1, None).machine.snapshot());
     assert!(log.machine.halt().is_none() && !log.machine.is_unchecked());
+}
+
+/// Whether `New` starts from the baseline of a comparison, under each of the two versions.
+fn starts_after_crash<Old: Service, New: Service>() -> [bool; 2] {
+    let mut old = replaying::<Old>(1, None);
+    deposit_twice(&mut old);
+    old.machine.begin_scan(old.machine.applied).unwrap();
+    [1, 2].map(|version| {
+        let mut log = replaying::<New>(version, old.machine.replay.get_mut().baseline().cloned());
+        deposit_twice(&mut log);
+        log.machine.halt().is_none()
+    })
+}
+
+#[test]
+fn own_digest_is_checked_after_crash() {
+    service!(Quiet { total: u64 }, |it, amount| it.total += amount, it.total);
+    service!(QuietCapped { total: u64 }, |it, amount| it.total += amount.min(9), it.total);
+    assert_eq!(starts_after_crash::<Quiet, QuietCapped>(), [false; 2]);
+    assert_eq!(starts_after_crash::<Hashed, Rehashed>(), [true; 2]);
+}
+
+#[test]
+fn replies_are_checked_after_abandoned_snapshots() {
+    let mut old = replaying::<Plain>(1, None);
+    deposit_twice(&mut old);
+    for _ in 0..9 {
+        old.machine.next_chunk(true);
+        old.machine.abandon_snapshot();
+    }
+    old.machine.take_baseline();
+
+    let mut log = replaying::<RenamedCapped>(2, old.machine.replay.get_mut().baseline().cloned());
+    deposit_twice(&mut log);
+    assert!(log.machine.halt().is_some());
+}
+
+#[test]
+fn replies_are_checked_from_snapshot_of_replay() {
+    let mut old = replaying::<Plain>(1, baseline::<Plain>());
+    let (index, snapshot) = (Index(old.machine.applied), old.machine.snapshot());
+    old.machine.next_chunk(true);
+    deposit_twice(&mut old);
+    let baseline = old.machine.replay.get_mut().baseline().cloned();
+
+    let passes = |mut log: Log| {
+        log.machine.clear();
+        snapshot.iter().for_each(|part| log.machine.load(index, part));
+        log.machine.loaded(index);
+        deposit_twice(&mut log);
+        log.machine.halt().is_none()
+    };
+    assert!(passes(replaying::<Plain>(2, baseline.clone())));
+    assert!(!passes(replaying::<Reworded>(2, baseline)));
+}
+
+#[test]
+fn lost_entry_of_flattened_map_fails() {
+    service!(All { #[serde(flatten)] map: BTreeMap<String, u64> }, |it, amount| {
+        it.map.extend((0..amount * 50).map(|key| (key.to_string(), 0)));
+    });
+    service!(Fewer { #[serde(flatten)] map: BTreeMap<String, u64> }, |it, amount| {
+        it.map.extend((0..amount).map(|key| (key.to_string(), 0)));
+    });
+    assert_eq!(starts::<All, All>(), [true; 2]);
+    assert_eq!(starts::<All, Fewer>(), [false; 2]);
+    assert_eq!(starts::<Fewer, All>(), [false; 2]);
+}
+
+#[test]
+fn lost_variant_of_tagged_enum_fails() {
+    macro_rules! check {
+        ($($tagging:tt)+) => {{
+            #[derive(Deserialize, Serialize)]
+            #[serde($($tagging)+)]
+            enum Order {
+                Small { amount: u64 },
+                Large { total: u64 },
+            }
+            service!(Split { orders: Vec<Order> }, |it, amount| it.orders.push(match amount {
+                0..10 => Order::Small { amount },
+                total => Order::Large { total },
+            }));
+            service!(Merged { orders: Vec<Order> }, |it, amount| it.orders.push(Order::Small { amount }));
+            assert_eq!(starts::<Split, Split>(), [true; 2]);
+            assert_eq!(starts::<Split, Merged>(), [false; 2]);
+        }};
+    }
+    check!(tag = "type");
+    check!(tag = "type", content = "content");
+}
+
+#[test]
+fn wrapper_around_list_passes() {
+    #[derive(Deserialize, Serialize)]
+    #[serde(transparent)]
+    struct Queue(Vec<u64>);
+
+    service!(Bare { all: Vec<Vec<u64>> }, |it, amount| it.all.push(vec![amount, 1]));
+    service!(Reversed { all: Vec<Vec<u64>> }, |it, amount| it.all.push(vec![1, amount]));
+    service!(Wrapped { all: Vec<Queue> }, |it, amount| it.all.push(Queue(vec![amount, 1])));
+    assert_eq!(starts::<Bare, Wrapped>(), [true; 2]);
+    assert_eq!(starts::<Wrapped, Bare>(), [true; 2]);
+    assert_eq!(starts::<Bare, Reversed>(), [false; 2]);
 }

@@ -228,3 +228,56 @@ fn divergence_stays_contained_under_random_faults() {
         assert!(test.status(IDS[1]).leader > Some(1), "seed {seed}");
     }
 }
+
+/// A counter that adds `STEP`, and has the further fields of `T`.
+#[derive(Default, Deserialize, Serialize)]
+struct Ledger<T, const STEP: u64> {
+    count: u64,
+    #[serde(flatten)]
+    rest: T,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+struct Fees {
+    fees: u64,
+}
+
+impl<const STEP: u64> Service for Ledger<(), STEP> {
+    type Command = OldCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, _: OldCommand, _: crate::Context) -> u64 {
+        self.count += STEP;
+        self.count
+    }
+}
+
+impl<const STEP: u64> Service for Ledger<Fees, STEP> {
+    type Command = OldCommand;
+    type Reply = u64;
+
+    fn apply(&mut self, _: OldCommand, _: crate::Context) -> u64 {
+        self.rest.fees += 1;
+        self.count += STEP;
+        self.count
+    }
+}
+
+#[test]
+fn builds_with_other_fields_are_not_compared() {
+    let mut test = Test::compared(|id| with_one::<Ledger<(), 1>>(id)(id));
+    test.restart_with(with_one::<Ledger<Fees, 1>>(IDS[2])(IDS[2]));
+    test.run(5 * SECOND);
+    assert_eq!(IDS.map(|node| test.verdicts(node)), [[Agrees; 3]; 3]);
+
+    test.restart_with(with_one::<Ledger<Fees, 1>>(IDS[1])(IDS[1]));
+    test.restart_with(with_one::<Ledger<Fees, 1>>(IDS[0])(IDS[0]));
+    test.run(5 * SECOND);
+    assert_eq!(test.verdicts(IDS[0]), [Agrees; 3]);
+
+    let test = Test::compared(|id| match id {
+        _ if id == IDS[2] => with_one::<Ledger<Fees, 2>>(id)(id),
+        _ => with_one::<Ledger<Fees, 1>>(id)(id),
+    });
+    assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Diverged]);
+}

@@ -33,6 +33,10 @@ impl Application for Counter {
 }
 
 impl InMemory for Counter {
+    fn initial_shape(&self) -> codec::Shape {
+        codec::Shape::default()
+    }
+
     fn default_digest(&self, only: Option<&codec::Shape>) -> Option<(u64, codec::Shape)> {
         codec::digest(&self.0, only)
     }
