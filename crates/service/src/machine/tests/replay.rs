@@ -1,6 +1,6 @@
 //! Which builds pass the replay check.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::*;
 
@@ -242,6 +242,9 @@ fn wrapper_around_list_passes() {
     service!(Bare { all: Vec<Vec<u64>> }, |it, amount| it.all.push(vec![amount, 1]));
     service!(Reversed { all: Vec<Vec<u64>> }, |it, amount| it.all.push(vec![1, amount]));
     service!(Wrapped { all: Vec<Queue> }, |it, amount| it.all.push(Queue(vec![amount, 1])));
+    service!(Lists { two: (Vec<u64>, Vec<u64>) }, |it, amount| it.two.1.insert(0, amount));
+    service!(Mixed { two: (Vec<u64>, BTreeSet<u64>) }, |it, amount| it.two.1.extend([amount]));
+    assert_eq!(starts::<Lists, Mixed>(), [true; 2]);
     assert_eq!(starts::<Bare, Wrapped>(), [true; 2]);
     assert_eq!(starts::<Wrapped, Bare>(), [true; 2]);
     assert_eq!(starts::<Bare, Reversed>(), [false; 2]);
