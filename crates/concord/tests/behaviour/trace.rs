@@ -59,11 +59,11 @@ fn golden_hashes_of_one_seed() {
 
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
-        "raft": "d2437f80fb3970ee"
+        "raft": "b705c7cce42d6c10"
         "paxos": "125c6dad74fcb3d7"
         "strong": "989c5708a1437f7a"
         "eventual": "b61bb3e9133486b6"
-        "snapshot": "2dc379b3ebc604a1"
+        "snapshot": "1bd0d2a25f8114f7"
     "#]]
     .assert_eq(&String::from_iter(output.json().iter().map(line)));
 }
