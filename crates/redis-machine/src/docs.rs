@@ -26,6 +26,8 @@ pub mod costs {}
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
+/// [memory]: crate::docs::memory
+///
 #[doc = include_str!("../docs/errors.md")]
 pub mod errors {}
 
@@ -37,6 +39,7 @@ pub mod guarantees {}
 
 /// [scripts]: crate::docs::scripts
 /// [`benches/README.md`]: # "A file of the repository"
+/// [default-limit]: # "crates/concord-server/docs/deploy.md in the repository"
 ///
 #[doc = include_str!("../docs/memory.md")]
 pub mod memory {}
@@ -51,6 +54,7 @@ pub mod pubsub {}
 
 /// [costs]: crate::docs::costs
 /// [transactions]: crate::docs::transactions
+/// [growth]: crate::docs::memory#growth-of-one-command
 ///
 #[doc = include_str!("../docs/scripts.md")]
 pub mod scripts {}
@@ -71,6 +75,7 @@ pub mod transactions {}
 
 /// [time]: crate::docs::time
 /// [`crates/concord-server/docs/operate.md`]: # "A file of the repository"
+/// [growth]: crate::docs::memory#growth-of-one-command
 ///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}

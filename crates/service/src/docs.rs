@@ -2,6 +2,7 @@
 
 /// [identity]: runtime
 /// [snapshots]: operations#snapshots-of-a-large-state
+/// [replay]: upgrades#the-replay-check
 ///
 #[doc = include_str!("../docs/backup.md")]
 pub mod backup {}
@@ -19,6 +20,9 @@ pub mod design {}
 #[doc = include_str!("../docs/disk.md")]
 pub mod disk {}
 
+/// [replay]: upgrades#the-replay-check
+/// [restore]: backup#restoring
+///
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
@@ -34,6 +38,7 @@ pub mod monitoring {}
 /// [`benches/README.md`]: # "A file of the repository"
 /// [`crates/replica/docs/guide.md`]: # "A file of the repository"
 /// [`crates/runtime/docs/running.md`]: # "A file of the repository"
+/// [replay]: upgrades#the-replay-check
 ///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}
