@@ -81,7 +81,8 @@ pub enum Request<T> {
         members: Box<Members>,
     },
     /// Transfers leadership to another voter (dissertation §3.10). Proposals are buffered until the
-    /// transfer succeeds, or is aborted after an election timeout.
+    /// transfer succeeds or is aborted. The target has an election timeout to catch up, and more
+    /// while the leader's uncommitted entries drain.
     ///
     /// An aborted transfer is [rejected](Event::Refused), but may still happen if the leader's
     /// message to the target was only delayed.

@@ -108,6 +108,8 @@ pub struct Peer {
     /// track the peer.
     #[doc(alias = "last_contact")]
     pub heard: Time,
+    /// Whether the peer [reports](crate::Raft::report_backlog) that its state machine is far behind.
+    pub has_backlog: bool,
     /// The replication mode.
     pub state: PeerState,
 }

@@ -4,7 +4,7 @@ use core::hash::{Hash, Hasher};
 use core::ops::{Deref, DerefMut};
 
 /// A value that is equal to every other one of its type. No safety rule may depend on it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Unhashed<T>(pub(crate) T);
 
 impl<T> Deref for Unhashed<T> {

@@ -84,6 +84,7 @@ impl<T: Command> Raft<T> {
                 self.measure_congestion(cx.now());
                 self.on_follower_keepalive(slot, term, cx);
             }
+            Message::Backlog { term } if term == self.term => self.on_backlog(slot, cx.now()),
             Message::CatchUp { last, .. } => self.serve_catch_up(from, last, cx),
             Message::CatchUpNextChunk { position, held, .. } => {
                 self.serve_next_chunk(from, position, held, cx);
@@ -151,6 +152,7 @@ const fn needs_membership<T>(message: &Message<T>) -> bool {
         | Message::VoteReply { .. }
         | Message::SnapshotReply { .. }
         | Message::Keepalive { .. }
+        | Message::Backlog { .. }
         | Message::CatchUp { .. }
         | Message::CatchUpNextChunk { .. } => true,
 

@@ -83,6 +83,11 @@ impl<T> PendingRequests<T> {
             + self.changes.len()
     }
 
+    /// The size of the uncommitted entries of the current term.
+    pub(super) const fn uncommitted_bytes(&self) -> usize {
+        self.uncommitted_bytes
+    }
+
     fn appended(&mut self, last: Index, bytes: usize) {
         self.uncommitted.push_back(Extent { last, bytes });
         self.uncommitted_bytes = self.uncommitted_bytes.saturating_add(bytes);

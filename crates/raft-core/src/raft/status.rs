@@ -61,6 +61,7 @@ impl<T> Raft<T> {
             matched: progress.matched,
             next: progress.next,
             heard: progress.last_contact,
+            has_backlog: progress.reports_backlog(self.config.election_timeout_ns),
             state: match progress.mode {
                 Mode::Probing { .. } => PeerState::Probing,
                 Mode::Streaming => PeerState::Streaming,

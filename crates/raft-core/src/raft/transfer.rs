@@ -5,9 +5,16 @@
 //! | catching up | appends no new proposals | the successor is responsive and has the whole log |
 //! | handing over | sends `TimeoutNow` to the successor | the leader sees a higher term |
 //!
-//! If the transfer takes longer than an election timeout, the leader aborts it and resumes. After
-//! sending `TimeoutNow` it serves no more lease reads in its term, because a delayed `TimeoutNow`
-//! could still start an election that overrides the lease.
+//! If a phase takes longer than an election timeout, the leader aborts the transfer and resumes.
+//! But under load, the successor first needs the uncommitted entries. So while it responds, the
+//! first phase also gets time for those, counted from the latest commit. That ends, because the log
+//! does not grow meanwhile.
+//!
+//! After sending `TimeoutNow`, the leader serves no more lease reads in its term, because a delayed
+//! `TimeoutNow` could still start an election that overrides the lease.
+//!
+//! A follower may have the whole log long before it has applied it, and could serve no request until
+//! then. It reports that with `Backlog`, and is chosen as the successor only if no other responds.
 
 use core::cmp::Reverse;
 
@@ -16,7 +23,11 @@ use transport::{Context, NodeId, RequestId, Time};
 use super::election::Campaign;
 use super::leader::Leadership;
 use super::{Raft, RoleState};
-use crate::{Command, Event, Message, Refusal, Request, Term};
+use crate::unhashed::Unhashed;
+use crate::{Command, Event, Index, Message, Refusal, Request, Term};
+
+/// The time that a transfer allows for an uncommitted byte: 10 MB/s.
+const DRAIN_NS_PER_BYTE: u64 = 100;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Transfer {
@@ -27,6 +38,16 @@ pub(super) struct Transfer {
     pub(super) due: Time,
     /// Whether `TimeoutNow` has been sent.
     pub(super) is_sent: bool,
+    drain: Unhashed<Drain>,
+}
+
+/// The wait for the entries that were uncommitted when the transfer began.
+#[derive(Clone, Copy, Debug, Default)]
+struct Drain {
+    /// The commit index when `until` was set.
+    commit: Option<Index>,
+    /// The latest time to which the successor's responses postpone the abort.
+    until: Time,
 }
 
 impl Transfer {
@@ -54,11 +75,34 @@ impl<T: Command> Raft<T> {
             return self.reject(request, Refusal::NoSuccessor, cx);
         };
 
-        leadership.transfer = Some(Transfer { id, requested: to, successor, due, is_sent: false });
+        let drain = Unhashed::default();
+        leadership.transfer =
+            Some(Transfer { id, requested: to, successor, due, is_sent: false, drain });
         self.advance_transfer(cx);
     }
 
-    /// The requested voter, or the responsive one with the highest match index; never this node.
+    /// Tells the leader that this follower's state machine is far behind the commit index, as while
+    /// it replays the log after a restart. The leader then prefers another successor, and shows the
+    /// report in [`Peer::has_backlog`](crate::status::Peer::has_backlog).
+    ///
+    /// A report expires after an election timeout, so repeat it more often than that.
+    pub fn report_backlog(&self, cx: &mut Context<'_, Self>) {
+        if let RoleState::Follower { leader: Some(leader) } = self.role {
+            cx.send_early(leader, Message::Backlog { term: self.term });
+        }
+    }
+
+    /// Handles a follower's report of a backlog. It does not count as a response.
+    #[cold]
+    pub(super) fn on_backlog(&mut self, slot: usize, now: Time) {
+        if let RoleState::Leader(leadership) = &mut self.role
+            && let Some(progress) = leadership.peers.get_mut(slot)
+        {
+            progress.last_backlog = Some(now);
+        }
+    }
+
+    /// The requested voter, or the best responsive one; never this node.
     pub(super) fn successor(&self, to: Option<NodeId>, now: Time) -> Option<NodeId> {
         let (RoleState::Leader(leadership), Some(members)) = (&self.role, self.members.current())
         else {
@@ -75,7 +119,8 @@ impl<T: Command> Raft<T> {
 
         // In an idle cluster all logs are equal, so prefer the peer that responded most recently.
         let best = voters.max_by_key(|&(id, peer)| {
-            (self.is_alive(peer, now), peer.matched, peer.last_contact, Reverse(id))
+            let is_current = !peer.reports_backlog(self.config.election_timeout_ns);
+            (self.is_alive(peer, now), is_current, peer.matched, peer.last_contact, Reverse(id))
         });
         best.map(|(id, _)| *id)
     }
@@ -84,7 +129,27 @@ impl<T: Command> Raft<T> {
     #[inline]
     pub(super) fn advance_transfer(&mut self, cx: &mut Context<'_, Self>) {
         if matches!(&self.role, RoleState::Leader(it) if it.transfer.is_some()) {
+            self.allow_for_drain(cx.now());
             self.send_timeout_now(cx);
+        }
+    }
+
+    /// Postpones the abort while the successor responds, and the uncommitted entries drain.
+    #[cold]
+    fn allow_for_drain(&mut self, now: Time) {
+        let timeout_ns = self.config.election_timeout_ns;
+        let drain_ns = (self.waiting.uncommitted_bytes() as u64).saturating_mul(DRAIN_NS_PER_BYTE);
+        if let RoleState::Leader(Leadership { transfer: Some(transfer), peers, .. }) =
+            &mut self.role
+            && !transfer.is_sent
+            && let Some(slot) = self.members.roster().slot(transfer.successor)
+        {
+            let drain = &mut *transfer.drain;
+            if drain.commit.replace(self.commit) != Some(self.commit) {
+                drain.until = drain.until.max(now.plus_nanos(timeout_ns).plus_nanos(drain_ns));
+            }
+            let silent_at = peers[slot].last_contact.plus_nanos(timeout_ns);
+            transfer.due = transfer.due.max(silent_at.min(drain.until));
         }
     }
 
@@ -106,6 +171,7 @@ impl<T: Command> Raft<T> {
             && let Some(transfer) = &mut leadership.transfer
         {
             transfer.is_sent = true;
+            transfer.due = cx.now().plus_nanos(self.config.election_timeout_ns);
             // The successor's election overrides the lease, whenever this message arrives.
             leadership.has_lease = false;
             let term = self.term;

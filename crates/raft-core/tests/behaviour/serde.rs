@@ -70,7 +70,7 @@ impl Arbitrary for Any<Message<u64>> {
         let external = ExternalOffset { transfer: round, parts: index.0 };
         let sent_at = Time::from_nanos(round);
 
-        Self(match u8::arbitrary(g) % 22 {
+        Self(match u8::arbitrary(g) % 23 {
             0 => Message::PreVote { term, last },
             1 => Message::PreVoteReply { term, granted },
             2 => Message::Vote { term, last },
@@ -119,6 +119,7 @@ impl Arbitrary for Any<Message<u64>> {
             18 => Message::CatchUpNextChunk { term, position, held: external.into() },
             19 => Message::ClockQuery { sent_at },
             20 => Message::ClockReply { sent_at, wall: Time::from_nanos(index.0) },
+            21 => Message::Backlog { term },
             _ => Message::AppendReply {
                 term,
                 round,

@@ -31,7 +31,7 @@ fn message_variants_keep_their_indexes() {
         "PreVote PreVoteReply Vote VoteReply Append AppendReply AppendMembers InstallSnapshot \
          SnapshotReply TimeoutNow TransferVote ReadIndex ReadIndexReply Keepalive CatchUp \
          CatchUpReply CatchUpMembers CatchUpChunk CatchUpNextChunk ClockQuery ClockReply \
-         Founding",
+         Founding Backlog",
     );
 }
 
