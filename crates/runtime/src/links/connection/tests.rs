@@ -70,3 +70,22 @@ fn last_buffered_message_is_flushed() {
         sender.flush().unwrap();
     }
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn backlog_stays_in_the_queue() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    socket2::SockRef::from(&listener).set_recv_buffer_size(32 << 10).unwrap();
+    let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let _receiver = listener.accept().unwrap();
+    let poll = mio::Poll::new().unwrap();
+    let mut sender = Connection::inbound(socket, poll.registry(), Token(1), None).unwrap();
+
+    let mut written = 0;
+    while sender.queue.is_empty() {
+        sender.queue.buffer(false).extend([7; 10_000]);
+        written += 10_000;
+        sender.flush().unwrap();
+    }
+    assert!(written < 300_000, "{written}");
+}
