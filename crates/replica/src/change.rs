@@ -55,7 +55,8 @@ pub enum Rejection {
     /// The node was a member before.
     #[error("node {} was removed: it needs an empty data directory and a new ID", .0.0)]
     Removed(NodeId),
-    /// The learner is down or behind. A later attempt may succeed.
+    /// The learner is down or behind, or the target of a transfer has much of its log still to
+    /// apply. A later attempt may succeed.
     #[error("node {} has not caught up", .0.0)]
     NotCaughtUp(NodeId),
     /// No voter would remain.

@@ -1,5 +1,6 @@
 //! The choice of a leader's successor, for every cause of a leadership transfer.
 
+use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use raft_core::Raft;
@@ -7,7 +8,8 @@ use raft_core::status::Peer;
 use transport::{NodeId, Time};
 
 /// Chooses a voter that has not diverged. `rank` excludes a voter with `None`, and otherwise the
-/// greatest rank wins. Ties go to the longest log, and then to the latest response.
+/// greatest rank wins. Ties go to a voter that has applied its log, then to the longest log, and then
+/// to the latest response.
 pub(crate) fn choose<C, K: Ord>(
     raft: &Raft<C>,
     has_diverged: impl Fn(NodeId) -> bool,
@@ -17,8 +19,17 @@ pub(crate) fn choose<C, K: Ord>(
     let voters = raft.members()?.voters();
     let peers = raft.status().peers.into_iter();
     let eligible = peers.filter(|peer| voters.contains(&peer.id) && !has_diverged(peer.id));
-    let ranked = eligible.filter_map(|it| Some((rank(&it)?, it.matched, it.heard, Reverse(it.id))));
-    ranked.max().map(|(.., Reverse(id))| id)
+    let ranked: Vec<(K, Peer)> = eligible.filter_map(|peer| Some((rank(&peer)?, peer))).collect();
+
+    // A voter with a backlog is still better than one that is down.
+    let has_alternative = |peer: &Peer| {
+        ranked.iter().any(|(_, other)| !other.has_backlog && is_responsive(raft, other, peer.heard))
+    };
+    let best = ranked.iter().max_by_key(|&(rank, peer)| {
+        let is_avoided = peer.has_backlog && has_alternative(peer);
+        (rank, !is_avoided, peer.matched, peer.heard, Reverse(peer.id))
+    });
+    best.map(|(_, peer)| peer.id)
 }
 
 /// Whether a peer has responded within the election timeout.

@@ -4,11 +4,11 @@
 //! # State
 //!
 //! Owns `effects`, and is the only module that steps `raft`. It reports events to `alarms`,
-//! `health`, `marker`, `snapshots` and the `sweep`.
+//! `health`, `marker`, `routes`, `snapshots` and the `sweep`.
 
 use core::mem;
 
-use raft_core::{Outcome, Raft, Term};
+use raft_core::{Index, Outcome, Raft, Term};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, RequestId, Time, Token};
 
 use super::{CHECK, HANDOVER, ROUND, Replica, ReplicaProcess};
@@ -184,7 +184,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         // Any open request may need another route now.
         self.park_queued_reads();
+        self.note_own_transfer(term, cx.now());
         self.sweep.schedule_now();
+
+        // Only the first leader of a cluster inherits no requests.
+        if W::IS_ROUTED && self.leads() && self.raft.log().last().index > Index(1) {
+            self.routes.admission.begin_leading(cx.now());
+        }
 
         // The node may have missed entries, and must catch up again before it is ready.
         if let Some(health) = &mut self.health {

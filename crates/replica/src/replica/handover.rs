@@ -7,7 +7,7 @@
 //! | confirming | performs a quorum read, because the followers may still be applying a slow command | confirmed |
 //! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after it has stopped | transferring |
 //! | transferring | transfers the leadership to its successor | draining; if that fails, paused before another successor, or done if only one was allowed |
-//! | draining | responds to forwarded requests until its peers know the next leader | done |
+//! | draining | responds to forwarded requests until its peers know the next leader, and no more arrive | done |
 //!
 //! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
 //! confirming. An *offer* is a handover that tries one voter once, as `full_disk` does. It lasts as
@@ -29,8 +29,9 @@ use crate::Machine;
 use crate::message::{Origin, Wire};
 use crate::successor::is_ready;
 
-/// The maximum duration of a handover, excluding long steps.
-const HANDOVER_MAX: Duration = Duration::from_secs(2);
+/// The maximum duration of a handover, excluding long steps. Under overload, the quorum read and
+/// the transfer each wait for a window of entries: 2 s at 50 Mbit/s.
+const HANDOVER_MAX: Duration = Duration::from_secs(6);
 
 /// How long the other nodes may take to learn of the next leader.
 const DRAIN_PERIOD: Duration = Duration::from_millis(100);
@@ -79,14 +80,14 @@ enum Phase {
     /// The quorum has responded at this time.
     Confirmed(Time),
     Transferring,
-    /// Since this time, a leader has been known and no peer has been waiting for a response.
+    /// Since this time, a leader has been known, and no peer has sent a request or waited for one.
     Draining(Time),
 }
 
 impl<M: Machine> Routed<M> {
     /// Begins to hand the leadership over, if this node has it and another voter exists. Call it
     /// before a stop, and keep stepping the node while [`is_handing_over`](Self::is_handing_over).
-    /// Requests are served meanwhile. It takes at most 2 s, excluding long steps at any member.
+    /// Requests are served meanwhile. It takes at most 6 s, excluding long steps at any member.
     pub fn hand_over(&mut self) {
         self.hand_over_to(None);
     }
@@ -116,6 +117,13 @@ impl<M: Machine, W> Replica<M, W> {
     /// Begins a handover that tries one voter once.
     pub(super) const fn offer_leadership(&mut self, voter: NodeId) {
         self.handover = Some(Handover::new(Target::Only(voter)));
+    }
+
+    /// Prolongs the draining phase, because further requests may be under way behind this one.
+    pub(crate) const fn note_late_forward(&mut self, now: Time) {
+        if let Some(Handover { phase: Phase::Draining(since), .. }) = &mut self.handover {
+            *since = now;
+        }
     }
 
     /// Handles Raft's confirmation or rejection of the handover's request.
@@ -151,8 +159,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
 
         let timer = timer.unwrap_or_else(|| self.start_timer(cx));
-        // An offer outlasts the timer. Raft ends its transfer after an election timeout, and
-        // would reject the next offers until then.
+        // An offer outlasts the timer. Raft ends its transfer by itself, and would reject the
+        // next offers until then.
         let awaits_offer = target == Target::Exhausted && phase == Phase::Transferring;
         if !awaits_offer && self.has_expired(timer, HANDOVER_MAX, cx) {
             return;

@@ -11,7 +11,7 @@
 //! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
 //! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
 //! | a [`Plan::Change`] changes the voters or their quorums | the live ones form both quorums | `Refusal::NoLiveQuorum` |
-//! | the leadership is transferred to a named voter | it has responded recently | `CannotLead` |
+//! | the leadership is transferred to a named voter | it has responded recently, and reports no backlog | `CannotLead`, `NotCaughtUp` |
 //! | the leadership is transferred without a target | at once, to [`Replica::successor`] | |
 //! | the version is raised | all members are live, and support it | `HeldBack` |
 //!
@@ -184,8 +184,9 @@ impl<M: Machine, W> Replica<M, W> {
         unapplied.contains(&self.raft.members_since())
     }
 
-    /// The best leadership transfer target: the non-diverged voter with the longest log. Ties go to
-    /// the voter that responded most recently. Valid only on the leader.
+    /// The best leadership transfer target: the non-diverged voter with the longest log, if possible
+    /// one that has applied it. Ties go to the voter that responded most recently. Valid only on the
+    /// leader.
     #[must_use]
     pub fn successor(&self) -> Option<NodeId> {
         self.successor_by(|_| Some(()))
@@ -344,6 +345,10 @@ impl<M: Machine, W> Replica<M, W> {
         // The leader accepts no writes during a transfer, so avoid one that cannot succeed.
         if self.silent(self.silence_max(), now).contains(&node) {
             return Ok(Decision::Probing(Rejection::CannotLead(node)));
+        }
+        // It would serve no request until it has applied its log.
+        if self.raft.status().peers.iter().any(|peer| peer.id == node && peer.has_backlog) {
+            return Ok(Decision::Probing(Rejection::NotCaughtUp(node)));
         }
         Ok(Decision::Transfer(to))
     }

@@ -88,6 +88,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
             applier: Applier::new(persisted.applied, last_index),
             lag_max: config.snapshot_interval,
+            lag: Unhashed::default(),
             snapshots: Snapshots::new(schedule),
             storage: persisted.database.map(|position| Box::new(Storage::new(position))),
             log_guard,

@@ -9,7 +9,8 @@
 //! reject its excess.
 //!
 //! A request in flight also has a *grace period* of half its timeout: from its start, and from each
-//! move of the `backlog` ahead of it. That ends with its leader.
+//! move of the `backlog` ahead of it. That ends if its leader is lost. If that leader is replaced, as
+//! by a transfer, the `sweep` shortens each grace period to a second.
 //!
 //! # State
 //!
@@ -40,7 +41,7 @@ pub(crate) struct Deadline {
     earlier: Stall,
     /// The end of the grace period after the latest move ahead of the request.
     grace_end: Time,
-    /// Whether nothing postpones `at`, because the request waits for a former leader.
+    /// Whether long steps do not postpone `at`, because the request waits for a former leader.
     is_fixed: bool,
 }
 
@@ -109,9 +110,10 @@ impl Deadline {
         }
     }
 
-    /// Sets the deadline for good.
+    /// Sets the deadline, and ends the grace period. Only a later move begins another.
     pub(super) const fn fix(&mut self, at: Time) {
         self.at = at;
+        self.grace_end = Time::ZERO;
         self.is_fixed = true;
     }
 
