@@ -14,6 +14,7 @@ mod reads;
 mod shared;
 pub(crate) use shared::WATCH_READS_MAX;
 
+mod shutdown;
 mod supervisor;
 
 mod warnings;
@@ -220,8 +221,11 @@ impl<S: Replicated> Node<S> {
         self.handle.cluster_id()
     }
 
-    /// Stops the node for all handles. It rejects new requests, transfers its leadership, and gives
-    /// open requests up to 2 s. Afterwards the data directory and the address are free.
+    /// Stops the node for all handles. It rejects new requests, transfers its leadership, and
+    /// completes the open requests. Afterwards the data directory and the address are free.
+    ///
+    /// Under overload, writes that still wait for room after 2 s are rejected as not executed.
+    /// Started requests get up to 15 s, unless the node applies no entry for 2 s.
     ///
     /// # Errors
     ///

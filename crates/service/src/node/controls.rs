@@ -7,7 +7,8 @@ use crate::{Error, Node, Replicated};
 
 impl<S: Replicated> Node<S> {
     /// Makes the voter `id` the leader, and returns when this node follows it. Writes pause for
-    /// about one round trip.
+    /// about one round trip. If `id` has much of its log still to apply, as after a restart, the call
+    /// first waits for that, up to the timeout.
     ///
     /// # Errors
     ///

@@ -93,6 +93,8 @@ pub(crate) enum Operation {
     RaiseVersion,
     /// Transfers the leadership to another node, for example before a shutdown.
     StepDown,
+    /// Rejects the requests that wait for room, from now until the node stops.
+    Drain,
     /// Stores a baseline for the replay check, as the last request before a stop.
     StoreBaseline,
 }

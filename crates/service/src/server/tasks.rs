@@ -122,6 +122,10 @@ impl Server {
                 self.replica.hand_over();
                 return self.handovers.push(id);
             }
+            Operation::Drain => {
+                self.replica.drain();
+                return cx.emit_early(Event::Ended(id, Ok(Bytes::default())));
+            }
             Operation::StoreBaseline => {
                 self.store_final_baseline(cx);
                 return cx.emit_early(Event::Ended(id, Ok(Bytes::default())));

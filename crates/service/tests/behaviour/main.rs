@@ -20,6 +20,7 @@ mod replay;
 #[cfg(unix)]
 mod rewrites;
 mod secrets;
+mod shutdown;
 #[cfg(feature = "simulate")]
 mod simulation;
 mod stored;
