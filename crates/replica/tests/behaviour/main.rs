@@ -8,6 +8,7 @@ mod disks;
 mod encoding;
 mod environments;
 mod identity;
+mod leader_changes;
 mod leases;
 mod load;
 mod long_steps;

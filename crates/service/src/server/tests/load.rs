@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::io::Write;
 
-use testkit::load::table::{self, Excess, Row};
+use testkit::load::table::{self, Act, Excess, Row};
 use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
 use testkit::network::SendQueue;
 
@@ -104,15 +104,21 @@ impl Subject for Counters {
             Event::Ended(id, Err(Error::NotExecuted(Reason::Overloaded))) => {
                 Some((id, Outcome::Overloaded))
             }
-            Event::Ended(id, Err(_)) => Some((id, Outcome::Failed)),
+            Event::Ended(id, Err(Error::NotExecuted(_))) => Some((id, Outcome::Rejected)),
+            Event::Ended(id, Err(_)) => Some((id, Outcome::Unknown)),
             _ => None,
         }
+    }
+
+    fn hand_over(node: &mut Server) {
+        node.replica.hand_over();
     }
 
     fn view(node: &Server) -> View {
         let raft = node.replica.raft();
         let writes = node.machine().state().downcast_ref::<Counter>().unwrap().0;
-        View { term: raft.term().0, leader: raft.leader(), writes }
+        let is_handing_over = node.replica.is_handing_over();
+        View { term: raft.term().0, leader: raft.leader(), writes, is_handing_over }
     }
 }
 
@@ -121,6 +127,37 @@ fn excess_is_rejected_as_not_executed() {
     let row = Row { hardware: Hardware::lan(3, 100), bytes: 1_000_000, entry: Entry::All };
     let figures = row.run::<Counters>(Excess::Percent(200));
     assert!(figures.passes(Counters::REQUEST_TIMEOUT), "{figures}");
+}
+
+#[test]
+fn leader_changes_under_overload() {
+    let wan = Hardware { round_trip: Duration::from_millis(80), ..Hardware::lan(5, 100) };
+    for (entry, act) in [(Entry::All, Act::Transfer), (Entry::Leader, Act::Stop)] {
+        let row = Row { hardware: wan, bytes: 1_000_000, entry };
+        assert_eq!(row.change_leader::<Counters>(act), Ok(()), "{act:?}");
+    }
+}
+
+#[test]
+fn drain_rejects_waiting_writes_and_completes_started_ones() {
+    for node in [IDS[0], IDS[1]] {
+        let mut test = Test::led_by_first(|id| {
+            let mut settings = settings::<Old>(id);
+            settings.limits.requests_max = 10;
+            settings.limits.window_bytes = Some(1);
+            settings
+        });
+        let started = test.begin(node, increment(false));
+        let waiting = test.begin(node, increment(false));
+        test.begin(node, Operation::Drain);
+        test.cluster.step(node, Input::Wake).unwrap();
+        let late = test.begin(node, increment(false));
+
+        assert_eq!(test.finish(started), Ok(1));
+        for write in [waiting, late] {
+            assert_eq!(test.finish(write), Err(Error::NotExecuted(Reason::Overloaded)));
+        }
+    }
 }
 
 #[test]
@@ -174,4 +211,16 @@ fn table_after_burst() {
 #[ignore = "takes a minute with optimization"]
 fn table_of_administration_under_load() {
     table::assert_administration_finishes::<Counters>();
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_of_transfers_under_overload() {
+    table::assert_leader_changes::<Counters>(Act::Transfer);
+}
+
+#[test]
+#[ignore = "takes a minute with optimization"]
+fn table_of_stops_under_overload() {
+    table::assert_leader_changes::<Counters>(Act::Stop);
 }

@@ -20,7 +20,7 @@ use transport::codec::{Bincode, Codec, FrameError};
 use transport::{NodeId, Process, Recover, RequestId, Time};
 
 use crate::network::{Network, SendQueue, Shape, Sharing};
-use host::{Host, HostConfig};
+use host::{Host, HostConfig, HostRequest};
 
 /// Clients and disks act at this interval.
 const TICK: Duration = Duration::from_millis(1);
@@ -51,6 +51,9 @@ pub trait Subject: 'static {
 
     /// The request that an event ends, and how.
     fn outcome(event: <Self::Node as Process>::Event) -> Option<(RequestId, Outcome)>;
+
+    /// Begins to hand the leadership over, as before a stop.
+    fn hand_over(node: &mut Self::Node);
 
     /// What a node knows.
     fn view(node: &Self::Node) -> View;
@@ -92,8 +95,10 @@ pub enum Outcome {
     Done,
     /// It was rejected because of the load.
     Overloaded,
-    /// Its outcome is unknown, or it was rejected for another reason.
-    Failed,
+    /// It was rejected for another reason, such as a timeout.
+    Rejected,
+    /// Its outcome is unknown.
+    Unknown,
 }
 
 /// The state of one node.
@@ -105,6 +110,8 @@ pub struct View {
     pub leader: Option<NodeId>,
     /// The number of writes in its state.
     pub writes: u64,
+    /// Whether it is handing its leadership over.
+    pub is_handing_over: bool,
 }
 
 /// The hardware of a cluster.
@@ -200,7 +207,7 @@ pub struct Testbed<S: Subject> {
     subject: S,
     hardware: Hardware,
     links: Network<Host<S::Node>>,
-    /// The first leader, and then the other nodes.
+    /// The nodes that have clients: the first leader, and then the others.
     roles: Vec<NodeId>,
     first_term: u64,
     syncs: BTreeMap<NodeId, Sync>,
@@ -211,6 +218,7 @@ pub struct Testbed<S: Subject> {
 }
 
 struct Attempt {
+    node: NodeId,
     work: Work,
     began: Time,
     /// 1 for the first attempt of a request.
@@ -272,11 +280,7 @@ impl<S: Subject> Testbed<S> {
     pub fn offer(&mut self, loads: &[Load], duration: Duration) -> Range<Time> {
         let start = self.now();
         for tick in 0..duration.as_millis() as u64 {
-            for load in loads {
-                let due = |tick| load.per_second * tick / 1_000;
-                self.burst(load.work, load.entry, due(tick + 1) - due(tick));
-            }
-            self.run_tick();
+            self.offer_tick(loads, tick);
         }
         start..self.now()
     }
@@ -289,6 +293,25 @@ impl<S: Subject> Testbed<S> {
             self.run_tick();
         }
         self.offer(&[], S::REQUEST_TIMEOUT);
+    }
+
+    /// Stops the first leader cleanly, under these loads: its clients move to the other nodes, it
+    /// hands its leadership over, and it stops once its requests have ended. Returns whether another
+    /// node was leading by then.
+    pub fn stop_leader(&mut self, loads: &[Load]) -> bool {
+        let node = self.roles.remove(0);
+        self.links.request(node, HostRequest::Call(S::hand_over)).unwrap();
+
+        let limit = self.now() + 30 * S::REQUEST_TIMEOUT;
+        let mut ticks = 0..;
+        while self.view(node).is_handing_over || self.open.values().any(|it| it.node == node) {
+            assert!(self.now() < limit, "the leader does not stop");
+            self.offer_tick(loads, ticks.next().unwrap());
+        }
+
+        let has_successor = self.view(node).leader.is_some_and(|leader| leader != node);
+        self.links.stop(node);
+        has_successor
     }
 
     /// The links, for example to lose a message.
@@ -332,12 +355,18 @@ impl<S: Subject> Testbed<S> {
         self.ended.iter().filter(|it| it.outcome == outcome).count() as u64
     }
 
+    /// The number of attempts that have an unknown outcome, or were not rejected for the load.
+    #[must_use]
+    pub fn failures(&self) -> u64 {
+        self.count(Outcome::Unknown) + self.count(Outcome::Rejected)
+    }
+
     /// Asserts what a drained cluster without faults promises: no election, no dropped message, and
     /// a result for exactly the writes that were executed.
     #[track_caller]
     pub fn assert_healthy(&self) {
         assert_eq!(self.elections(), 0, "elections");
-        assert_eq!(self.count(Outcome::Failed), 0, "unknown outcomes and timeouts");
+        assert_eq!(self.failures(), 0, "unknown outcomes and timeouts");
         assert_eq!(self.links.overflows(), 0, "dropped messages");
         assert_eq!(self.view(self.roles[0]).writes, self.count(Outcome::Done), "executed writes");
     }
@@ -345,20 +374,29 @@ impl<S: Subject> Testbed<S> {
     fn submit(&mut self, node: NodeId, work: Work, number: u32) {
         self.attempts += 1;
         let id = RequestId(self.attempts);
-        self.open.insert(id, Attempt { work, began: self.now(), number });
+        self.open.insert(id, Attempt { node, work, began: self.now(), number });
         let request = self.subject.request(id, work);
-        self.links.request(node, request).unwrap();
+        self.links.request(node, HostRequest::Request(request)).unwrap();
+    }
+
+    fn offer_tick(&mut self, loads: &[Load], tick: u64) {
+        for load in loads {
+            let due = |tick| load.per_second * tick / 1_000;
+            self.burst(load.work, load.entry, due(tick + 1) - due(tick));
+        }
+        self.run_tick();
     }
 
     fn run_tick(&mut self) {
         self.links.run_for(TICK);
-        for index in 0..self.roles.len() {
-            let node = self.roles[index];
-            if let Some(rate) = self.hardware.disk_bytes_per_second {
+        for node in (1..=self.hardware.nodes).map(NodeId) {
+            if let Some(rate) = self.hardware.disk_bytes_per_second
+                && self.links.is_up(node)
+            {
                 self.advance_disk(node, rate);
             }
             for (id, outcome) in self.links.take_events(node).into_iter().filter_map(S::outcome) {
-                self.end(node, id, outcome);
+                self.end(id, outcome);
             }
         }
     }
@@ -378,10 +416,12 @@ impl<S: Subject> Testbed<S> {
         self.syncs.insert(node, Sync { ends, records, written_bytes });
     }
 
-    fn end(&mut self, node: NodeId, id: RequestId, outcome: Outcome) {
-        let Attempt { work, began, number } = self.open.remove(&id).expect("one final event");
+    fn end(&mut self, id: RequestId, outcome: Outcome) {
+        let Attempt { node, work, began, number } = self.open.remove(&id).expect("one final event");
         self.ended.push(Ended { work, outcome, began, ended: self.now() });
-        if outcome == Outcome::Failed && number < ATTEMPTS_MAX {
+        if matches!(outcome, Outcome::Rejected | Outcome::Unknown) && number < ATTEMPTS_MAX {
+            // The client of a node that stops moves to another.
+            let node = if self.roles.contains(&node) { node } else { self.roles[0] };
             self.submit(node, work, number + 1);
         }
     }

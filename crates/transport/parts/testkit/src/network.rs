@@ -111,7 +111,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         Self { links: Some(Links::new(shape, size)), ..network }
     }
 
-    /// Gives each link the send queue of `runtime`, with its default limit.
+    /// Gives each link the send queue of `runtime` and a socket buffer, with their default limits.
     #[must_use]
     pub fn with_send_queue(mut self, send_queue: SendQueue<P::Message>) -> Self {
         self.links_mut().set_send_queue(send_queue);
@@ -155,6 +155,11 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
     pub fn set_rate(&mut self, mbit_per_second: u64) {
         let now = self.now();
         self.links_mut().set_rate(mbit_per_second, now);
+    }
+
+    /// Changes how many unsent bytes a socket takes from its [send queue](Self::with_send_queue).
+    pub fn set_socket_buffer(&mut self, bytes_max: usize) {
+        self.links_mut().socket_bytes_max = bytes_max;
     }
 
     /// Returns `true` with probability `per_mille / 1000`.

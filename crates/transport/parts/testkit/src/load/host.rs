@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use transport::environment::{Seeded, StepMonitor};
-use transport::{Context, Effect, Effects, Input, Limits, Process, Recover, Stored, Time};
+use transport::{Context, Effect, Effects, Input, Limits, Process, Recover, Stored, Time, Token};
 
 use super::encoded_bytes;
 
@@ -37,6 +37,14 @@ pub struct Host<P: Process> {
 pub struct HostConfig<C> {
     pub(super) process: C,
     pub(super) apply_time: Duration,
+}
+
+/// A request to a [`Host`].
+pub enum HostRequest<P: Process> {
+    /// A request to its process.
+    Request(P::Request),
+    /// A call of a method of its process.
+    Call(fn(&mut P)),
 }
 
 struct Processor {
@@ -85,7 +93,7 @@ impl<P: Process<Record: Serialize>> Host<P> {
 
 impl<P: Process<Record: Serialize>> Process for Host<P> {
     type Message = P::Message;
-    type Request = P::Request;
+    type Request = HostRequest<P>;
     type Event = P::Event;
     type Record = P::Record;
 
@@ -94,7 +102,8 @@ impl<P: Process<Record: Serialize>> Process for Host<P> {
         self.inbox.extend(match input {
             Input::Start => Some(Input::Start),
             Input::Message { from, message } => Some(Input::Message { from, message }),
-            Input::Request(request) => Some(Input::Request(request)),
+            Input::Request(HostRequest::Request(request)) => Some(Input::Request(request)),
+            Input::Request(HostRequest::Call(call)) => return call(&mut self.process),
             Input::Durable(token) => Some(Input::Durable(token)),
             Input::Wake => None,
         });
@@ -127,7 +136,7 @@ impl<P: Recover<Message: Serialize, Record: Serialize>> Recover for Host<P> {
     type Error = P::Error;
 
     fn recover(config: &Self::Config, records: Vec<Stored<P::Record>>) -> Result<Self, P::Error> {
-        assert!(records.is_empty(), "the nodes of a load test do not restart");
+        let last_token = records.iter().map(|it| it.token).max().unwrap_or(Token::NONE);
         let mut process = P::recover(&config.process, records)?;
         process.fit_messages(Limits::new(MESSAGE_BYTES_MAX).measured_by(encoded_bytes));
 
@@ -135,7 +144,7 @@ impl<P: Recover<Message: Serialize, Record: Serialize>> Recover for Host<P> {
         Ok(Self {
             process,
             written_bytes: 0,
-            effects: Effects::new(),
+            effects: Effects::resume(last_token),
             choices: None,
             processor: Processor { apply_time, round: Cell::default(), busy: Duration::ZERO },
             inbox: VecDeque::new(),
@@ -147,5 +156,11 @@ impl<P: Recover<Message: Serialize, Record: Serialize>> Recover for Host<P> {
 impl<P: Process> std::fmt::Debug for Host<P> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Host").field("busy_until", &self.busy_until).finish_non_exhaustive()
+    }
+}
+
+impl<P: Process> std::fmt::Debug for HostRequest<P> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("HostRequest").finish_non_exhaustive()
     }
 }

@@ -5,9 +5,11 @@
 //! | 200 % or 1,000 % of the capacity, for four timeouts | 80 % goodput in the second half |
 //! | 50 % after that, or after a burst of ten seconds' work | normal within three timeouts |
 //! | 80 % | a removal and a leadership transfer finish |
+//! | 200 % | a transfer, and a clean stop of the leader, finish with one election |
 //!
 //! Service is *normal* when every request succeeds within a second. The first two rows also allow no
-//! election, no dropped message, no unknown outcome and no write without its result.
+//! election, no dropped message, no unknown outcome and no write without its result. The last row
+//! allows none of these either, apart from its election.
 
 use std::fmt;
 use std::time::Duration;
@@ -38,6 +40,15 @@ pub enum Excess {
     Percent(u64),
     /// Ten seconds' work at once, on top of 50 %.
     Burst,
+}
+
+/// A planned change of the leader.
+#[derive(Clone, Copy, Debug)]
+pub enum Act {
+    /// A transfer to a follower.
+    Transfer,
+    /// A handover, after which the leader stops.
+    Stop,
 }
 
 /// The result of one row under one excess.
@@ -112,6 +123,17 @@ pub fn assert_administration_finishes<S: Subject + Default>() {
     assert!(failed.is_empty(), "{:#?}", failed.iter().map(Row::to_string).collect::<Vec<_>>());
 }
 
+/// Changes the leader in every row, at twice its capacity.
+///
+/// # Panics
+///
+/// A row misses a requirement.
+pub fn assert_leader_changes<S: Subject + Default>(act: Act) {
+    let run = |row: Row| Some(format!("{row}: {}", row.change_leader::<S>(act).err()?));
+    let failed: Vec<_> = rows().into_iter().filter_map(run).collect();
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
 impl Row {
     /// Runs the excess, and then half of the capacity.
     #[must_use]
@@ -148,11 +170,52 @@ impl Row {
             goodput_percent,
             recovery: last_abnormal.since(calm.start),
             rejected: testbed.count(Outcome::Overloaded),
-            failed: testbed.count(Outcome::Failed),
+            failed: testbed.failures(),
             elections: testbed.elections(),
             dropped: testbed.links().overflows(),
             unreported: writes as i64 - testbed.count(Outcome::Done) as i64,
         }
+    }
+
+    /// Changes the leader at twice the capacity.
+    ///
+    /// # Errors
+    ///
+    /// The figures, if they miss a requirement.
+    pub fn change_leader<S: Subject + Default>(self, act: Act) -> Result<(), String> {
+        let mut testbed = Testbed::new(S::default(), self.hardware);
+        let overload = [self.load(200)];
+        testbed.offer(&[self.load(50)], NORMAL_LATENCY_MAX);
+        testbed.offer(&overload, 2 * S::REQUEST_TIMEOUT);
+
+        let transfer = Work::Transfer(testbed.nodes(Entry::Follower)[0]);
+        let has_stopped = match act {
+            Act::Transfer => {
+                testbed.burst(transfer, Entry::Leader, 1);
+                false
+            }
+            Act::Stop => testbed.stop_leader(&overload),
+        };
+        testbed.offer(&overload, S::REQUEST_TIMEOUT);
+        testbed.drain();
+
+        let first_attempt = testbed.ended.iter().find(|it| it.work == transfer);
+        let has_finished =
+            has_stopped || first_attempt.is_some_and(|it| it.outcome == Outcome::Done);
+        testbed.ended.retain(|it| it.work != transfer);
+        let writes = testbed.view(testbed.nodes(Entry::Leader)[0]).writes;
+        let unreported = writes as i64 - testbed.count(Outcome::Done) as i64;
+        let unknown = testbed.count(Outcome::Unknown);
+        let elections = testbed.elections();
+        let dropped = testbed.links().overflows();
+
+        if has_finished && elections == 1 && unreported == 0 && [unknown, dropped] == [0; 2] {
+            return Ok(());
+        }
+        Err(format!(
+            "finished: {has_finished}, {unknown} unknown, {elections} elections, {dropped} dropped, \
+             {unreported} unreported"
+        ))
     }
 
     /// Whether a transfer and a removal both succeed under load.

@@ -2,9 +2,10 @@
 //!
 //! A link transmits one message at a time, and queues the others without a limit, so a protocol
 //! that sends too much delays itself. With a [`SendQueue`], it has the priorities and limits of
-//! `runtime` instead. Messages only declare their size.
+//! `runtime` instead, and a socket buffer in which no message overtakes another. Messages only
+//! declare their size.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use std::{fmt, mem};
 
@@ -12,6 +13,9 @@ use transport::network::Envelope;
 use transport::{NodeId, Time};
 
 use super::queue::{Frame, Queue, SendQueue, has_reserve};
+
+/// The unsent bytes that `runtime` allows in a socket's buffer, on Linux.
+const SOCKET_BYTES_MAX: usize = 128 << 10;
 
 /// Which messages share a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,6 +82,8 @@ pub(super) struct Links<T> {
     shape: Shape,
     size: Box<dyn Fn(&T) -> usize>,
     send_queue: Option<SendQueue<T>>,
+    /// The unsent bytes below which a socket takes another message from its send queue.
+    pub(super) socket_bytes_max: usize,
     /// The number of messages that a full send queue has dropped.
     pub(super) overflows: u64,
     /// The links that are transmitting.
@@ -97,9 +103,51 @@ pub(super) enum LinkId {
 struct Link<T> {
     /// The message in transmission.
     first: Frame<T>,
-    queue: Queue<T>,
+    waiting: Waiting<T>,
     /// When the transmission of the first message ends.
     first_ends: Time,
+}
+
+/// The messages behind the one in transmission.
+struct Waiting<T> {
+    /// Those whose order is final.
+    socket: VecDeque<Frame<T>>,
+    socket_bytes: usize,
+    queue: Queue<T>,
+}
+
+impl<T> Waiting<T> {
+    const fn new() -> Self {
+        Self { socket: VecDeque::new(), socket_bytes: 0, queue: Queue::new() }
+    }
+
+    /// Moves messages into the socket until it has `bytes`.
+    fn fill_socket(&mut self, bytes: usize) {
+        while self.socket_bytes < bytes
+            && let Some(frame) = self.queue.pop()
+        {
+            self.socket_bytes += frame.bytes;
+            self.socket.push_back(frame);
+        }
+    }
+
+    fn pop(&mut self) -> Option<Frame<T>> {
+        let Some(frame) = self.socket.pop_front() else {
+            return self.queue.pop();
+        };
+        self.socket_bytes -= frame.bytes;
+        Some(frame)
+    }
+
+    fn retain(&mut self, is_kept: impl Fn(&Envelope<T>) -> bool) {
+        self.socket.retain(|frame| is_kept(&frame.envelope));
+        self.socket_bytes = self.socket.iter().map(|frame| frame.bytes).sum();
+        self.queue.retain(is_kept);
+    }
+
+    const fn bytes(&self) -> usize {
+        self.socket_bytes + self.queue.bytes()
+    }
 }
 
 impl<T> Links<T> {
@@ -108,6 +156,7 @@ impl<T> Links<T> {
             shape,
             size: Box::new(size),
             send_queue: None,
+            socket_bytes_max: 0,
             overflows: 0,
             busy: BTreeMap::new(),
             sent_bytes: BTreeMap::new(),
@@ -117,6 +166,7 @@ impl<T> Links<T> {
     pub(super) fn set_send_queue(&mut self, send_queue: SendQueue<T>) {
         assert_eq!(self.shape.sharing, Sharing::Separate, "each peer has its own send queue");
         self.send_queue = Some(send_queue);
+        self.socket_bytes_max = SOCKET_BYTES_MAX;
     }
 
     pub(super) fn set_rate(&mut self, mbit_per_second: u64, now: Time) {
@@ -138,20 +188,21 @@ impl<T> Links<T> {
         }
 
         let id = self.shape.link(source, target);
+        self.fill_socket(id, now);
         let Some((frame, is_bulk)) = self.admit(id, Frame { envelope, bytes }) else {
             self.overflows += 1;
             return;
         };
         match self.busy.get_mut(&id) {
-            Some(link) => link.queue.push(frame, is_bulk),
-            None => self.begin_frame(id, frame, Queue::new(), now),
+            Some(link) => link.waiting.queue.push(frame, is_bulk),
+            None => self.begin_frame(id, frame, Waiting::new(), now),
         }
     }
 
     /// Ends the transmission on a link, and returns its message.
     pub(super) fn finish(&mut self, id: LinkId, now: Time) -> Envelope<T> {
-        let Link { first, queue, .. } = self.busy.remove(&id).unwrap();
-        self.transmit(id, queue, now);
+        let Link { first, waiting, .. } = self.busy.remove(&id).unwrap();
+        self.transmit(id, waiting, now);
         first.envelope
     }
 
@@ -160,11 +211,11 @@ impl<T> Links<T> {
         let survives = |it: &Envelope<T>| it.source != node && it.target != node;
         for (id, mut link) in mem::take(&mut self.busy) {
             let first_survives = survives(&link.first.envelope);
-            link.queue.retain(survives);
+            link.waiting.retain(survives);
             if first_survives {
                 self.busy.insert(id, link);
             } else {
-                self.transmit(id, link.queue, now);
+                self.transmit(id, link.waiting, now);
             }
         }
     }
@@ -175,7 +226,17 @@ impl<T> Links<T> {
     }
 
     pub(super) fn queued_bytes(&self) -> usize {
-        self.busy.values().map(|link| link.first.bytes + link.queue.bytes()).sum()
+        self.busy.values().map(|link| link.first.bytes + link.waiting.bytes()).sum()
+    }
+
+    /// Moves the messages that a socket has taken by now. Their order changes only when another is
+    /// queued, so it is enough to do this before.
+    fn fill_socket(&mut self, id: LinkId, now: Time) {
+        if let Some(link) = self.busy.get_mut(&id) {
+            let left_ns = link.first_ends.since(now).as_nanos() as u64;
+            let left_bytes = (left_ns * self.shape.mbit_per_second / 8_000) as usize;
+            link.waiting.fill_socket(self.socket_bytes_max.saturating_sub(left_bytes));
+        }
     }
 
     /// What the send queue of a link accepts for a frame, if anything, and whether that is bulk.
@@ -185,7 +246,7 @@ impl<T> Links<T> {
         };
         let Envelope { source, message, .. } = &mut frame.envelope;
         let is_bulk = (send_queue.is_bulk)(message);
-        if link.queue.has_room(is_bulk, frame.bytes) {
+        if link.waiting.queue.has_room(is_bulk, frame.bytes) {
             return Some((frame, is_bulk));
         }
 
@@ -195,19 +256,20 @@ impl<T> Links<T> {
             return self.admit(id, frame);
         }
         let own = self.busy.values().filter(|it| it.first.envelope.source == *source);
-        let is_kept = (send_queue.is_response)(message) && has_reserve(own.map(|it| &it.queue));
+        let queues = own.map(|it| &it.waiting.queue);
+        let is_kept = (send_queue.is_response)(message) && has_reserve(queues);
         is_kept.then_some((frame, is_bulk))
     }
 
-    /// Begins to transmit `queue` on an idle link.
-    fn transmit(&mut self, id: LinkId, mut queue: Queue<T>, now: Time) {
-        if let Some(first) = queue.pop() {
-            self.begin_frame(id, first, queue, now);
+    /// Begins to transmit on an idle link.
+    fn transmit(&mut self, id: LinkId, mut waiting: Waiting<T>, now: Time) {
+        if let Some(first) = waiting.pop() {
+            self.begin_frame(id, first, waiting, now);
         }
     }
 
-    fn begin_frame(&mut self, id: LinkId, first: Frame<T>, queue: Queue<T>, now: Time) {
+    fn begin_frame(&mut self, id: LinkId, first: Frame<T>, waiting: Waiting<T>, now: Time) {
         let first_ends = now + self.shape.time_for(first.bytes);
-        self.busy.insert(id, Link { first, queue, first_ends });
+        self.busy.insert(id, Link { first, waiting, first_ends });
     }
 }
