@@ -4,6 +4,7 @@
 pub mod blocking {}
 
 /// [blocking]: crate::docs::blocking
+/// [errors]: crate::docs::errors#pipelines
 /// [events]: crate::docs::events
 /// [memory]: crate::docs::memory
 /// [monitoring]: crate::docs::monitoring

@@ -7,6 +7,9 @@ pub use replica::NO_RUNNING_MAJORITY;
 /// The command has certainly had no effect.
 pub const NOT_EXECUTED: &str = "not executed";
 
+/// Precedes an error that clients retry, if its command is only a part of a pipeline.
+pub const REJECTED: &str = "REJECTED ";
+
 /// Precedes the list of unreachable members.
 pub const OUT_OF_REACH: &str = "Out of reach: ";
 

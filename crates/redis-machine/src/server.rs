@@ -9,7 +9,8 @@
 //! 2. `pipeline` and `pause`: batching of a connection's commands.
 //! 3. `commands`: the handlers of the commands that a node executes locally.
 //! 4. `shared` and its parts: the state that all connections share.
-//! 5. `connection`, `output_limit`, `parser` and `socket`: the state of one connection.
+//! 5. `connection`, with `output_limit`, `overflow`, `parser`, `read_ahead`, `retries` and `socket`:
+//!    the state of one connection.
 
 mod addresses;
 mod arguments;
@@ -27,11 +28,14 @@ mod mailbox;
 mod monitor;
 mod node_handle;
 mod output_limit;
+mod overflow;
 mod parser;
 mod passwords;
 mod pause;
 mod pipeline;
 mod probes;
+mod read_ahead;
+mod retries;
 mod shared;
 mod slowlog;
 mod socket;
@@ -284,8 +288,10 @@ impl Server {
         Ok(())
     }
 
-    /// Stops the server gracefully: transfers leadership if possible, completes the open requests,
-    /// and stops the node. Acknowledged writes are durable. If a connection closes without a reply,
+    /// Stops the server gracefully: transfers leadership if possible, completes the requests that
+    /// have started, rejects those that still wait after 2 s, and stops the node.
+    ///
+    /// Acknowledged writes are durable. If a connection closes without a reply,
     /// its request was not executed and can be retried at another node.
     ///
     /// # Errors

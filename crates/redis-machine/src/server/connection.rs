@@ -9,7 +9,11 @@
 //! | rejecting a malformed request | the client disconnects, or has sent another [`REFUSED_BYTES_MAX`] |
 //!
 //! Backpressure: a connection accepts further commands only while it is ready and its client reads
-//! the replies. So a client that does not read costs one buffer and does not delay other clients.
+//! the replies. Otherwise a ready connection is *backlogged*, and its input goes to `read_ahead`. So
+//! a client that does not read costs bounded memory and does not delay other clients.
+//!
+//! The commands before the end of the input are executed, even if nobody receives their replies.
+//! Those of a connection that was reset are not.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -17,11 +21,14 @@ use std::time::Instant;
 
 use transport::NodeId;
 
+use super::counters::Failure;
 use super::output_limit::OutputLimit;
-use super::parser::Parser;
+use super::overflow::Overflow;
+use super::parser::{Invalid, Parser, REQUEST_BYTES_MAX};
+use super::read_ahead::{Budget, ReadAhead};
 use super::socket::Socket;
 use super::subscriptions::{Kind, Subscriptions};
-use crate::{Calls, CallsBuilder, Replies, Snapshot};
+use crate::{Calls, CallsBuilder, Replies, Snapshot, VALUE_BYTES_MAX};
 
 /// The low bits of a connection ID are its slot in the table; the others distinguish successive
 /// users of the slot.
@@ -30,8 +37,11 @@ pub(super) const CLIENTS_MAX: usize = 1 << SLOT_BITS;
 /// A connection accepts no further commands while this many bytes of output are pending.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 const BUFFER_BYTES: usize = 1 << 12;
-/// The maximum input that is read ahead while the client is blocked.
+/// How much input is read ahead while the client is blocked, or while the [`Budget`] is used up.
 const WAITING_BYTES_MAX: usize = 1 << 16;
+/// A read of this length suggests that more input follows. With TLS, a full read is a little shorter
+/// than the buffer.
+const LONG_READ_BYTES: usize = 1 << 15;
 /// How much of a rejected request is read and discarded.
 const REFUSED_BYTES_MAX: usize = 64 << 20;
 
@@ -40,9 +50,21 @@ pub(super) struct Connection {
     pub(super) stream: Socket,
     pub(super) id: u64,
     pub(super) input: Vec<u8>,
+    pub(super) read_ahead: ReadAhead,
+    pub(super) overflow: Option<Overflow>,
+    /// Whether the input has ended behind commands that have no reply yet.
+    pub(super) has_input_ended: bool,
+    /// Whether the last read of the socket had [`LONG_READ_BYTES`].
+    pub(super) was_read_long: bool,
+    /// Whether further commands had arrived when the last request ended: see `retries`.
+    pub(super) is_mid_pipeline: bool,
     pub(super) parser: Parser,
     pub(super) output: Vec<u8>,
     written: usize,
+    /// Whether the client has closed its socket after the end of its input.
+    discards_output: bool,
+    /// The number of consecutive checks by `event_loop::stalls` without a write.
+    pub(super) stalled_checks: u8,
     pub(super) output_limit: OutputLimit,
     pub(super) stage: Stage,
     pub(super) protocol: u8,
@@ -217,9 +239,16 @@ impl Connection {
             stream,
             id,
             input: Vec::new(),
+            read_ahead: ReadAhead::default(),
+            overflow: None,
+            has_input_ended: false,
+            was_read_long: false,
+            is_mid_pipeline: false,
             parser: Parser::default(),
             output: Vec::new(),
             written: 0,
+            discards_output: false,
+            stalled_checks: 0,
             output_limit: OutputLimit::default(),
             stage: Stage::Ready,
             protocol: 2,
@@ -263,6 +292,24 @@ impl Connection {
             && self.unread_len() < UNREAD_BYTES_MAX
     }
 
+    /// Whether the connection accepts no commands because its client has not read the replies.
+    pub(super) const fn is_backlogged(&self) -> bool {
+        matches!(self.stage, Stage::Ready) && self.unread_len() >= UNREAD_BYTES_MAX
+    }
+
+    /// Whether input was received that is neither executed nor submitted.
+    pub(super) const fn has_more_input(&self) -> bool {
+        !self.input.is_empty()
+            || !self.read_ahead.is_empty()
+            || self.postponed.is_some()
+            || self.parser.is_skipping()
+    }
+
+    /// Whether the client has disabled the reply to the current command.
+    pub(super) const fn is_muted(&self) -> bool {
+        matches!(self.reply_mode, ReplyMode::None | ReplyMode::Skip)
+    }
+
     /// The number of output bytes that are not written yet.
     pub(super) const fn unread_len(&self) -> usize {
         self.output.len() - self.written
@@ -287,7 +334,7 @@ impl Connection {
 
     /// Drops the output from offset `begin` on, if the client has disabled replies.
     pub(super) fn suppress_reply(&mut self, begin: usize) {
-        if matches!(self.reply_mode, ReplyMode::None | ReplyMode::Skip) {
+        if self.is_muted() {
             self.output.truncate(begin);
         }
         if !self.pushes.is_empty() {
@@ -316,10 +363,50 @@ impl Connection {
         None
     }
 
+    /// Replies to a request that the parser has rejected.
+    #[cold]
+    pub(super) fn reject_invalid(&mut self, invalid: Invalid) {
+        match invalid {
+            Invalid::Malformed(text) => {
+                self.replies().error(&text);
+                self.stage = Stage::refusing();
+                self.input.clear();
+            }
+            Invalid::TooLarge => {
+                self.parser.begin_skip();
+                self.begin_command("NULL", 0);
+                let begin = self.output.len();
+                self.fail(&format!(
+                    "{}. A command has at most {REQUEST_BYTES_MAX} bytes, and a value {VALUE_BYTES_MAX}",
+                    Failure::TooLarge.text()
+                ));
+                self.suppress_reply(begin);
+            }
+        }
+    }
+
     /// Reads one chunk through `scratch`, so that an idle connection needs no buffer. The rest of a
     /// rejected request is discarded.
-    pub(super) fn read(&mut self, scratch: &mut [u8]) -> io::Result<()> {
-        self.stream.read_chunk(scratch, &mut self.input)?;
+    pub(super) fn read(&mut self, scratch: &mut [u8], budget: &mut Budget) -> io::Result<()> {
+        let reads_ahead = self.is_backlogged() && self.overflow.is_none();
+        let result = if reads_ahead {
+            self.read_ahead.fill(&mut self.stream, scratch, budget)
+        } else if let Some(chunk) = self.read_ahead.pop(budget) {
+            self.input.extend_from_slice(&chunk);
+            Ok(())
+        } else {
+            self.read_socket(scratch)
+        };
+
+        // The socket reports its end again, once the buffered commands have their replies.
+        let owes_replies = reads_ahead || self.overflow.is_some();
+        match result {
+            Err(error) if owes_replies && error.kind() == ErrorKind::UnexpectedEof => {
+                self.has_input_ended = true;
+            }
+            result => result?,
+        }
+
         if let Stage::Refusing { bytes_left, .. } = &mut self.stage {
             let left = bytes_left.checked_sub(self.input.len());
             *bytes_left = left.ok_or(ErrorKind::FileTooLarge)?;
@@ -328,14 +415,40 @@ impl Connection {
         Ok(())
     }
 
-    /// Whether the event loop should read from the socket.
-    pub(super) fn wants_input(&self) -> bool {
-        self.stream.is_readable()
+    /// Appends one read of the socket to the input buffer.
+    pub(super) fn read_socket(&mut self, scratch: &mut [u8]) -> io::Result<()> {
+        debug_assert!(self.read_ahead.is_empty(), "input stays in order");
+        let len_before = self.input.len();
+        let result = self.stream.read_chunk(scratch, &mut self.input);
+        self.was_read_long = self.input.len() - len_before >= LONG_READ_BYTES;
+        result
+    }
+
+    /// Whether the event loop should call [`read`](Self::read).
+    pub(super) fn wants_input(&self, budget: &Budget) -> bool {
+        if self.overflow.is_some() {
+            return !self.read_ahead.is_empty() || self.is_sending();
+        }
+        if self.is_backlogged() {
+            let has_room = budget.has_room() || self.read_ahead.len() < WAITING_BYTES_MAX;
+            return self.wants_read_ahead() && has_room;
+        }
+
+        (self.stream.is_readable() || !self.read_ahead.is_empty())
             && !self.is_held
             && (self.is_ready()
                 || matches!(self.stage, Stage::Refusing { .. })
                 // Keep reading from a blocked client, to detect a disconnect.
                 || self.is_waiting() && self.input.len() < WAITING_BYTES_MAX)
+    }
+
+    /// Whether the client sends further commands although it is backlogged.
+    pub(super) fn wants_read_ahead(&self) -> bool {
+        self.is_backlogged() && self.is_authenticated && self.is_sending()
+    }
+
+    fn is_sending(&self) -> bool {
+        self.stream.is_readable() && !self.has_input_ended
     }
 
     /// Writes as much as the socket accepts. Returns `true` once a closing connection has finished.
@@ -346,11 +459,23 @@ impl Connection {
                 rest => self.stream.write(rest),
             };
             match written {
-                Ok(count) => self.written += count,
+                Ok(count) => {
+                    self.written += count;
+                    self.stalled_checks = 0;
+                }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => self.is_writable = false,
+                // A reset without an end of input gives `ConnectionReset` instead.
+                Err(error) if error.kind() == ErrorKind::BrokenPipe => self.discards_output = true,
                 Err(error) => return Err(error),
             }
+        }
+        if self.discards_output {
+            // A blocked client would consume an element.
+            if self.is_waiting() {
+                return Err(ErrorKind::BrokenPipe.into());
+            }
+            self.written = self.output.len();
         }
 
         self.output_limit.note_read(self.unread_len());
@@ -405,11 +530,19 @@ impl Connection {
     }
 
     fn has_unsent(&self) -> bool {
-        self.written < self.output.len() || self.stream.has_unsent()
+        (self.written < self.output.len() || self.stream.has_unsent()) && !self.discards_output
+    }
+
+    /// Records that the connection waits for an event.
+    pub(super) fn note_idle(&mut self) {
+        if self.is_mid_pipeline && !self.is_open() && !self.has_more_input() {
+            self.is_mid_pipeline = self.stream.is_readable();
+        }
+        self.shrink_buffers();
     }
 
     /// Releases the buffer capacity that is left over from a large request.
-    pub(super) fn shrink_buffers(&mut self) {
+    fn shrink_buffers(&mut self) {
         if self.input.is_empty() {
             self.input.shrink_to(BUFFER_BYTES);
         }

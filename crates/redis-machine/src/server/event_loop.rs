@@ -9,8 +9,12 @@ mod relay;
 mod reports;
 mod reserve;
 mod responses;
+mod shutdown;
 pub(super) mod sockets;
+mod stalls;
 mod startup;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::ErrorKind;
@@ -24,12 +28,15 @@ use super::commands::client::Clients;
 use super::connection::{CLIENTS_MAX, Connection, Next, Pop, SLOT_BITS, Stage};
 use super::counters::Failure;
 use super::node_handle::NodeHandle;
+use super::read_ahead::{BUDGET_BYTES, Budget};
+use super::retries;
 use super::shared::Shared;
 use super::socket::Socket;
 use crate::{Calls, Event, Request};
 use long_replies::PartialReplies;
 use relay::Relays;
 use reserve::Reserve;
+use shutdown::Phase;
 use startup::{Progress, StartupQueue};
 
 /// How long subscribers and blocked clients stay connected to a node without a leader. It leaves
@@ -48,6 +55,10 @@ struct EventLoop {
     free: Vec<usize>,
     accepted: u64,
     scratch: Vec<u8>,
+    budget: Budget,
+    /// When to check the connections that wait for room in the `budget`.
+    stalls_due: Option<Instant>,
+    phase: Phase,
     startup_queue: StartupQueue,
     parts: PartialReplies,
     relays: Relays,
@@ -62,9 +73,11 @@ struct EventLoop {
     woken: Vec<usize>,
     /// Connections that have yielded before their socket was drained, and so get no further event.
     unread: BTreeSet<usize>,
-    /// Unblock and abandon requests that the node was too busy to accept: at most one of each per
-    /// connection.
+    /// The requests that the node was too busy to accept, and that unblock, abandon or withdraw
+    /// others: at most one of each per connection.
     unsent: VecDeque<Request>,
+    /// The open requests to withdraw. They are sent together, because the node searches for them.
+    withdrawn: Vec<RequestId>,
     shared: Shared,
 }
 
@@ -75,6 +88,9 @@ impl EventLoop {
             free: Vec::new(),
             accepted: 0,
             scratch: vec![0; 1 << 16],
+            budget: Budget { used_bytes: 0, bytes_max: BUDGET_BYTES },
+            stalls_due: None,
+            phase: Phase::Serving,
             startup_queue: StartupQueue::new(),
             parts: PartialReplies::default(),
             relays: Relays::default(),
@@ -85,6 +101,7 @@ impl EventLoop {
             woken: Vec::new(),
             unread: BTreeSet::new(),
             unsent: VecDeque::new(),
+            withdrawn: Vec::new(),
             shared,
         }
     }
@@ -103,6 +120,14 @@ impl EventLoop {
             self.advance(slot);
         }
         self.report_subscribers();
+        self.send_withdrawals();
+    }
+
+    fn send_withdrawals(&mut self) {
+        if !self.withdrawn.is_empty() {
+            self.unsent.push_back(Request::withdraw(std::mem::take(&mut self.withdrawn)));
+            self.send_unsent();
+        }
     }
 
     /// The time until the next timer, if any.
@@ -118,6 +143,7 @@ impl EventLoop {
         let due = due.chain(self.relays.due()).chain(self.reserve.due()).chain(self.cut_off_at);
         let due = due
             .chain(self.subscribers_due)
+            .chain(self.stalls_due)
             .min()
             .map(|due| due.saturating_duration_since(Instant::now()));
         retry.into_iter().chain(due).min()
@@ -136,6 +162,7 @@ impl EventLoop {
         }
         self.expire_relays(now);
         self.end_probations(now);
+        self.check_stalls(now);
         if self.subscribers_due.take_if(|due| *due <= now).is_some() {
             self.limit_subscribers(now);
         }
@@ -184,15 +211,15 @@ impl EventLoop {
                     Ok(true) | Err(_) => Next::Close,
                     // Backpressure has ended, so process the buffered commands.
                     Ok(false) if was_full && connection.is_ready() => continue,
-                    Ok(false) if connection.wants_input() && reads == READS_MAX => {
+                    Ok(false) if connection.wants_input(&self.budget) && reads == READS_MAX => {
                         self.unread.insert(slot);
                         Next::Idle
                     }
-                    Ok(false) if connection.wants_input() => {
+                    Ok(false) if connection.wants_input(&self.budget) => {
                         // Only TCP reads count, because an in-memory pipe receives no new data
                         // while the loop runs.
                         reads += usize::from(matches!(connection.stream, Socket::Tcp(_)));
-                        match connection.read(&mut self.scratch) {
+                        match connection.read(&mut self.scratch, &mut self.budget) {
                             Ok(()) => continue,
                             // The client may have closed only its write side, so send the remaining
                             // replies.
@@ -216,7 +243,13 @@ impl EventLoop {
             };
 
             match next {
-                Next::Idle => return connection.shrink_buffers(),
+                Next::Idle => {
+                    connection.note_idle();
+                    if !self.budget.has_room() && connection.wants_read_ahead() {
+                        self.watch_stalls();
+                    }
+                    return;
+                }
                 Next::Close => return self.close(slot),
                 Next::Introspect(call) => {
                     let begin = connection.output.len();
@@ -259,7 +292,9 @@ impl EventLoop {
     fn close(&mut self, slot: usize) {
         if let Some(mut connection) = self.connections[slot].take() {
             self.reserve.remove(connection.id);
+            self.budget.used_bytes -= connection.read_ahead.len();
             self.abandon_wait(&connection);
+            self.withdraw(&connection);
             self.shared.monitor.forget(&connection);
             if !connection.subscriptions.is_empty() {
                 self.shared.channels.forget(&mut connection);
@@ -270,11 +305,23 @@ impl EventLoop {
         self.shared.mailbox.counts.clients.fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Drops the request of a closed connection, unless it has started.
+    fn withdraw(&mut self, connection: &Connection) {
+        let id = RequestId(connection.id);
+        let is_ordinary = connection.has_open_request() && !connection.is_waiting();
+        if is_ordinary && !self.startup_queue.forget(id) {
+            self.withdrawn.push(id);
+        }
+    }
+
     /// Submits a connection's request to the node, or replies with an error.
     fn submit(&mut self, slot: usize, calls: Calls, is_read: bool) {
         let Some(Some(connection)) = self.connections.get_mut(slot) else {
             return;
         };
+        if self.phase == Phase::Rejecting {
+            return self.refuse(slot, Failure::Stopping, None);
+        }
         let id = RequestId(connection.id);
         connection.submitted = Some(calls.clone());
         // A leadership transfer appends nothing to the log.
@@ -309,7 +356,8 @@ impl EventLoop {
     /// Ends the request of a connection with an error.
     fn end_with(&mut self, slot: usize, text: &str) {
         if let Some(Some(connection)) = self.connections.get_mut(slot) {
-            connection.refuse(text);
+            let extent = connection.end_request(&mut self.scratch, self.phase != Phase::Serving);
+            connection.refuse(&retries::error_text(text, extent));
             self.woken.push(slot);
         }
     }

@@ -1,6 +1,9 @@
 //! Incremental parser of RESP requests: arrays of bulk strings, or inline commands.
 //!
 //! It resumes where it stopped, so it reads each byte once however small the chunks are.
+//!
+//! An oversized request is *skipped*: its bytes are discarded as they arrive, and the connection
+//! stays usable. Closing it would make most clients resend their whole pipeline.
 
 use std::ops::Range;
 
@@ -13,6 +16,8 @@ const TLS_HANDSHAKE: &[u8] = &[0x16, 3];
 const ARGUMENTS_MAX: usize = 1 << 20;
 /// The maximum size of a request.
 pub(super) const REQUEST_BYTES_MAX: usize = VALUE_BYTES_MAX + LINE_BYTES_MAX;
+/// A longer argument is malformed, as with the default `proto-max-bulk-len` of Redis.
+const SKIPPED_BYTES_MAX: usize = 512 << 20;
 /// The limits before authentication.
 const UNAUTHENTICATED_ARGUMENTS_MAX: usize = 10;
 const UNAUTHENTICATED_BYTES_MAX: usize = 16_384;
@@ -26,6 +31,23 @@ pub(super) struct Parser {
     /// The number of arguments left to parse, or `None` before the header is parsed.
     missing: Option<usize>,
     offset: usize,
+    /// While a request is skipped: the bytes to discard before its next argument.
+    skipped_bytes_left: Option<usize>,
+}
+
+/// The reason why a request is not executed.
+#[derive(Debug, Eq, PartialEq)]
+pub(super) enum Invalid {
+    /// The text of the error reply. The connection must close after it.
+    Malformed(String),
+    /// The request or one of its values exceeds a limit: see [`Parser::begin_skip`].
+    TooLarge,
+}
+
+impl From<&str> for Invalid {
+    fn from(text: &str) -> Self {
+        Self::Malformed(text.into())
+    }
 }
 
 impl Parser {
@@ -34,17 +56,58 @@ impl Parser {
     ///
     /// # Errors
     ///
-    /// The text of the error reply. The connection must close after it. Until then, as while
-    /// earlier requests complete, the same input gives the same error.
+    /// The request is invalid. The same input gives the same error again, so the caller may complete
+    /// earlier requests first.
     pub(super) fn is_complete(
         &mut self,
         input: &[u8],
         is_authenticated: bool,
-    ) -> Result<bool, String> {
-        self.advance(input, is_authenticated).inspect_err(|_| _ = self.reset())
+    ) -> Result<bool, Invalid> {
+        debug_assert!(!self.is_skipping(), "a skipped request ends before the next is parsed");
+        self.advance(input, is_authenticated).inspect_err(|error| {
+            if *error != Invalid::TooLarge {
+                self.reset();
+            }
+        })
     }
 
-    fn advance(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, String> {
+    /// Begins to skip the request that is [too large](Invalid::TooLarge).
+    pub(super) fn begin_skip(&mut self) {
+        self.skipped_bytes_left = Some(std::mem::take(&mut self.offset));
+    }
+
+    pub(super) const fn is_skipping(&self) -> bool {
+        self.skipped_bytes_left.is_some()
+    }
+
+    /// Returns how many bytes at the start of `input` belong to a skipped request. The caller must
+    /// discard them.
+    ///
+    /// # Errors
+    ///
+    /// The rest of the request is malformed.
+    pub(super) fn skip(&mut self, input: &[u8]) -> Result<usize, Invalid> {
+        let mut used = 0;
+        while let Some(bytes_left) = &mut self.skipped_bytes_left {
+            let len = (*bytes_left).min(input.len() - used);
+            *bytes_left -= len;
+            used += len;
+            if *bytes_left > 0 {
+                break;
+            }
+            if self.missing == Some(0) {
+                self.reset();
+                break;
+            }
+
+            let Some(len) = self.argument_len(&input[used..])? else { break };
+            self.skipped_bytes_left = Some(std::mem::take(&mut self.offset) + len + 2);
+            self.missing = self.missing.map(|missing| missing - 1);
+        }
+        Ok(used)
+    }
+
+    fn advance(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, Invalid> {
         if self.missing.is_none() {
             if input.starts_with(TLS_HANDSHAKE) {
                 return Err("ERR Protocol error: this port does not speak TLS".into());
@@ -85,37 +148,23 @@ impl Parser {
         self.arguments.shrink_to(16);
         self.unquoted = None;
         self.missing = None;
+        self.skipped_bytes_left = None;
         std::mem::take(&mut self.offset)
     }
 
-    fn argument(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, String> {
+    fn argument(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, Invalid> {
         let start = self.offset;
-        match input.get(start) {
-            None => return Ok(false),
-            Some(b'$') => {}
-            Some(&other) => {
-                let other = char::from(other).escape_default();
-                return Err(format!("ERR Protocol error: expected '$', got '{other}'"));
-            }
-        }
-
-        let Some(len) = self.number(input, "invalid bulk length")? else {
+        let Some(len) = self.argument_len(input)? else {
             return Ok(false);
         };
-        let len = u64::try_from(len).map_err(|_| "ERR Protocol error: invalid bulk length")?;
-        let len = usize::try_from(len).unwrap_or(usize::MAX);
-        if len > VALUE_BYTES_MAX {
-            let text = "ERR Protocol error: invalid bulk length, a value has at most";
-            return Err(format!("{text} {VALUE_BYTES_MAX} bytes"));
-        }
         if !is_authenticated && len > UNAUTHENTICATED_BYTES_MAX {
             return Err("ERR Protocol error: unauthenticated bulk length".into());
         }
 
         let end = self.offset + len;
-        if end + 2 > REQUEST_BYTES_MAX {
-            let text = "ERR Protocol error: too big request, it has at most";
-            return Err(format!("{text} {REQUEST_BYTES_MAX} bytes"));
+        if len > VALUE_BYTES_MAX || end + 2 > REQUEST_BYTES_MAX {
+            self.offset = start;
+            return Err(Invalid::TooLarge);
         }
         if input.len() < end + 2 {
             self.offset = start;
@@ -128,14 +177,35 @@ impl Parser {
         Ok(true)
     }
 
+    /// Parses the header of the argument at the current offset. Returns `None` if it is incomplete.
+    #[inline]
+    fn argument_len(&mut self, input: &[u8]) -> Result<Option<usize>, Invalid> {
+        match input.get(self.offset) {
+            None => return Ok(None),
+            Some(b'$') => {}
+            Some(&other) => {
+                let other = char::from(other).escape_default();
+                let text = format!("ERR Protocol error: expected '$', got '{other}'");
+                return Err(Invalid::Malformed(text));
+            }
+        }
+
+        match self.number(input, "invalid bulk length")?.map(usize::try_from) {
+            None => Ok(None),
+            Some(Ok(len @ ..=SKIPPED_BYTES_MAX)) => Ok(Some(len)),
+            Some(_) => Err("ERR Protocol error: invalid bulk length".into()),
+        }
+    }
+
     /// Parses the number in the line at the current offset. Returns `None` if the line is
     /// incomplete.
-    fn number(&mut self, input: &[u8], error: &str) -> Result<Option<i64>, String> {
+    fn number(&mut self, input: &[u8], error: &str) -> Result<Option<i64>, Invalid> {
+        let malformed = || Invalid::Malformed(format!("ERR Protocol error: {error}"));
         let rest = input.get(self.offset..).unwrap_or_default();
         let Some(end) = rest.iter().take(32).position(|&byte| byte == b'\r') else {
             return match rest.len() {
                 0..32 => Ok(None),
-                _ => Err(format!("ERR Protocol error: {error}")),
+                _ => Err(malformed()),
             };
         };
         if rest.len() < end + 2 {
@@ -147,10 +217,10 @@ impl Parser {
         let digits = std::str::from_utf8(digits).ok().filter(|_| is_plain);
         let number = digits.and_then(|digits| digits.parse().ok());
         self.offset += end + 2;
-        number.map(Some).ok_or_else(|| format!("ERR Protocol error: {error}"))
+        number.map(Some).ok_or_else(malformed)
     }
 
-    fn inline_command(&mut self, input: &[u8]) -> Result<bool, String> {
+    fn inline_command(&mut self, input: &[u8]) -> Result<bool, Invalid> {
         let Some(end) = input.iter().position(|&byte| byte == b'\n') else {
             return match input.len() {
                 0..LINE_BYTES_MAX => Ok(false),
@@ -172,7 +242,7 @@ impl Parser {
 mod tests {
     use super::*;
 
-    fn parse(input: &[u8]) -> Result<Vec<Vec<String>>, String> {
+    fn parse(input: &[u8]) -> Result<Vec<Vec<String>>, Invalid> {
         let (mut parser, mut requests, mut rest) = (Parser::default(), vec![], input);
         while !rest.is_empty() && parser.is_complete(rest, true)? {
             let words = parser.arguments(rest);
@@ -226,7 +296,31 @@ mod tests {
             &[b'a'; 70_000],
             &[0x16, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3],
         ] {
-            assert!(parse(input).unwrap_err().starts_with("ERR Protocol error"));
+            let Err(Invalid::Malformed(text)) = parse(input) else { panic!("{input:?}") };
+            assert!(text.starts_with("ERR Protocol error"));
+        }
+    }
+
+    #[test]
+    fn oversized_request_is_skipped_in_any_chunks() {
+        let value = "x".repeat(VALUE_BYTES_MAX + 1);
+        let head = format!("*4\r\n$3\r\nSET\r\n$1\r\nk\r\n${}\r\n{value}", value.len());
+        let tail = b"\r\n$2\r\nNX\r\nPING\r\n";
+        for chunk_len in 1..=tail.len() {
+            let mut parser = Parser::default();
+            for _ in 0..2 {
+                assert_eq!(parser.is_complete(head.as_bytes(), true), Err(Invalid::TooLarge));
+            }
+            parser.begin_skip();
+            assert_eq!(parser.skip(head.as_bytes()), Ok(head.len()));
+
+            let mut buffer = Vec::new();
+            for chunk in tail.chunks(chunk_len) {
+                buffer.extend_from_slice(chunk);
+                buffer.drain(..parser.skip(&buffer).unwrap());
+            }
+            assert_eq!(parser.is_complete(&buffer, true), Ok(true));
+            assert_eq!(parser.arguments(&buffer), [b"PING"]);
         }
     }
 }

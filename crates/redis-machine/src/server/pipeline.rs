@@ -10,6 +10,8 @@ use redis_commands::internal::{POSTPONED, first_len};
 
 use super::commands::blocking;
 use super::connection::{Addition, Connection, Next, Part, Pending, ReplyMode, Stage};
+use super::counters::Failure;
+use super::parser::Invalid;
 use super::shared::Shared;
 use super::subcommands;
 use crate::{Access, Calls, CallsBuilder, CommandSpec, find_command};
@@ -24,6 +26,12 @@ impl Shared {
     pub(super) fn next(&mut self, connection: &mut Connection) -> Next {
         if matches!(connection.stage, Stage::Lost) {
             return Next::Close;
+        }
+        if let Some(overflow) = connection.overflow.take() {
+            connection.reject_overflow(overflow);
+            if connection.overflow.is_some() {
+                return Next::Idle;
+            }
         }
         if connection.is_ready()
             && let Some((calls, pending)) = connection.postponed.take()
@@ -52,16 +60,31 @@ impl Shared {
             // A command whose reply is skipped forms a batch by itself.
             && (batch.is_empty() || connection.reply_mode != ReplyMode::Skip)
         {
+            if connection.parser.is_skipping() {
+                match connection.parser.skip(&connection.input[used..]) {
+                    Ok(len) => used += len,
+                    Err(invalid) => {
+                        connection.reject_invalid(invalid);
+                        return Next::Idle;
+                    }
+                }
+                if connection.parser.is_skipping() {
+                    break;
+                }
+            }
+
             let input = &connection.input[used..];
             match connection.parser.is_complete(input, connection.is_authenticated) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(_) if !batch.is_empty() => break,
-                Err(text) => {
-                    connection.replies().error(&text);
-                    connection.stage = Stage::refusing();
-                    connection.input.clear();
-                    return Next::Idle;
+                Err(invalid) => {
+                    if invalid == Invalid::TooLarge {
+                        self.mailbox.counts.failed(Failure::TooLarge);
+                    }
+                    connection.input.drain(..std::mem::take(&mut used));
+                    connection.reject_invalid(invalid);
+                    continue;
                 }
             }
 

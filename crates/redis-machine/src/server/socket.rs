@@ -112,6 +112,12 @@ impl Socket {
         matches!(self, Self::Tcp(stream) if stream.has_unsent())
     }
 
+    /// Whether the connection has failed before the end of its input. It consumes the error.
+    pub(super) fn take_reset(&self) -> bool {
+        let error = self.tcp().ok().and_then(|socket| socket.take_error().ok()?);
+        error.is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
+    }
+
     pub(super) fn peer_address(&self) -> io::Result<SocketAddr> {
         self.tcp()?.peer_addr().map(unmapped)
     }

@@ -10,9 +10,13 @@ use transport::{FinalEvent, Input, NodeId, RequestId};
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 fn cluster() -> Cluster<Node> {
-    let config = |id| {
+    cluster_with(|config| config)
+}
+
+fn cluster_with(change: fn(NodeConfig) -> NodeConfig) -> Cluster<Node> {
+    let config = move |id| {
         let raft = raft_core::Config::new(id, IDS).unwrap();
-        NodeConfig::new(raft.outcome_timeout(Duration::from_secs(1)))
+        change(NodeConfig::new(raft.outcome_timeout(Duration::from_secs(1))))
     };
     let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
     cluster
@@ -310,4 +314,26 @@ fn failover_via_follower_completes_open_requests() {
     let events = cluster.take_events(old);
     let done = events.iter().filter(|event| matches!(event, Event::Done { .. }));
     assert_eq!(done.count(), 8, "{events:?}");
+}
+
+#[test]
+fn withdrawal_rejects_only_waiting_requests() {
+    // Two requests fill this window.
+    let mut cluster = cluster_with(|config| config.window_bytes(1_024));
+    let node = follower(&cluster);
+    for id in 1..=4 {
+        cluster.request(node, request(id, &["SET", &id.to_string(), "v"])).unwrap();
+    }
+    assert_eq!(cluster.process(node).unwrap().queued_len(), 2);
+    cluster.request(node, Request::withdraw([1, 3].map(RequestId))).unwrap();
+    cluster.run(Duration::from_secs(1)).unwrap();
+
+    let events = cluster.take_events(node);
+    assert!(events.contains(&Event::Refused { id: RequestId(3), refusal: Refusal::NoLeader }));
+    for id in [1, 2, 4].map(RequestId) {
+        assert!(events.contains(&Event::Done { id, replies: "+OK\r\n".into() }));
+    }
+    cluster.request(node, request(5, &["EXISTS", "3"])).unwrap();
+    cluster.settle().unwrap();
+    assert_eq!(replies(response(&mut cluster, node, 5)), ":0\r\n");
 }

@@ -15,6 +15,7 @@ mod connections;
 mod limits;
 mod new_cluster;
 mod operation;
+mod pipelines;
 mod replies;
 mod statistics;
 mod streams;
@@ -241,10 +242,10 @@ fn http_request_cannot_execute_commands() {
 }
 
 #[test]
-fn oversized_value_fails_without_connection_reset() {
+fn malformed_request_fails_without_connection_reset() {
     let node = serve(None, 10);
     let value = vec![b'x'; 9 << 20];
-    for request in ["*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9437184\r\n", "PING\r\n*x\r\n"] {
+    for request in ["*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$536870913\r\n", "PING\r\n*x\r\n"] {
         let mut client = node.connect();
         client.write_all(request.as_bytes()).unwrap();
         client.write_all(&value).expect("server should keep reading");
@@ -252,7 +253,6 @@ fn oversized_value_fails_without_connection_reset() {
         let mut reply = String::new();
         client.read_to_string(&mut reply).expect("server should reply and close cleanly");
         assert!(reply.contains("-ERR Protocol error: invalid"), "{reply}");
-        assert_eq!(reply.contains("at most 8388608 bytes"), request.contains("SET"), "{reply}");
     }
     node.assert_replies(b"EXISTS k\r\n", ":0\r\n");
 }

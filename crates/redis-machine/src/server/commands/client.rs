@@ -317,6 +317,9 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
     }
 
     let request = if command.is_some() { activity.request_bytes } else { connection.input.len() };
+    let request = request + connection.read_ahead.len();
+    let buffers_bytes =
+        connection.input.capacity() + connection.read_ahead.len() + connection.output.capacity();
     let name = String::from_utf8_lossy(&connection.name);
     let mut line = String::new();
     // Writing to a string does not fail.
@@ -340,7 +343,7 @@ fn line(connection: &Connection, command: Option<&str>) -> String {
         transaction.map_or(0, |it| it.calls.bytes_len() + it.additions_bytes),
         connection.output.capacity(),
         connection.unread_len(),
-        connection.input.capacity() + connection.output.capacity() + size_of::<Connection>(),
+        buffers_bytes + size_of::<Connection>(),
         command.map_or(activity.command.to_lowercase(), str::to_owned),
         connection.protocol,
         String::from_utf8_lossy(&connection.library[0]),

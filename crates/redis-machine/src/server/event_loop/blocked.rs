@@ -49,8 +49,8 @@ impl EventLoop {
         }
     }
 
-    /// Submits the queued unblock and abandon requests. None may be dropped, or a disconnected
-    /// client would consume an element.
+    /// Submits the requests that unblock, abandon or withdraw others. None may be dropped, or a
+    /// disconnected client would consume an element.
     pub(super) fn send_unsent(&mut self) {
         while let Some(request) = self.unsent.pop_front() {
             if let Err(Refused::Busy(request)) = self.shared.runtime.request(request) {

@@ -19,7 +19,7 @@ use crate::server::socket::{Pipe, Socket};
 use crate::{Event, Naming, Request};
 
 /// The connections of one server, in memory.
-pub struct MemoryServer(EventLoop);
+pub struct MemoryServer(pub(super) EventLoop);
 
 /// The client's end of a connection to a [`MemoryServer`]. The client's actions take effect at the
 /// next [`MemoryServer::poll`].

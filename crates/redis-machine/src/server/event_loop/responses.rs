@@ -6,7 +6,7 @@ use redis_commands::internal::first_len;
 use transport::{FinalEvent, NodeId};
 
 use super::long_replies::Response;
-use super::{EventLoop, LEADERLESS_MAX};
+use super::{EventLoop, LEADERLESS_MAX, Phase};
 use crate::node::ANNOUNCEMENT;
 use crate::node::relay::RELAY;
 use crate::server::channels;
@@ -14,6 +14,7 @@ use crate::server::commands::sentinel;
 use crate::server::connection::{Activity, Addition, Next, Part, Pending, Stage};
 use crate::server::counters::{Failure, TIMED_OUT, TIMED_OUT_UNKNOWN};
 use crate::server::output_limit::SOFT_BYTES_MAX;
+use crate::server::retries::starts_with_loading;
 use crate::server::subscribers;
 use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
@@ -93,6 +94,9 @@ impl EventLoop {
 
         match outcome {
             Ok(replies) => self.write_response(slot, &replies),
+            Err(Failure::NoLeader) if self.phase == Phase::Rejecting => {
+                self.refuse(slot, Failure::Stopping, None);
+            }
             Err(Failure::NoLeader) => {
                 let text = format!("{}{}", Failure::NoLeader.text(), self.shared.missing());
                 self.refuse(slot, Failure::NoLeader, Some(&text));
@@ -123,6 +127,11 @@ impl EventLoop {
         let begin = connection.output.len();
         let submitted = connection.submitted.take();
         let (pending, replies) = connection.postpone(pending, submitted.as_ref(), replies);
+        let extent = connection.end_request(&mut self.scratch, self.phase != Phase::Serving);
+        // During a load, `PUBLISH` is the write that can precede an error, and it has an addition.
+        let may_be_loading = starts_with_loading(replies)
+            || matches!(&pending, Pending::Calls(_, additions) if !additions.is_empty())
+                && replies.contains(&b'-');
         if !matches!(pending, Pending::Pop(_)) {
             let Activity { command, last, .. } = connection.activity;
             let time = last.elapsed();
@@ -178,6 +187,9 @@ impl EventLoop {
         }
 
         if let Some(Some(connection)) = self.connections.get_mut(slot) {
+            if may_be_loading {
+                connection.mark_loading(begin, extent);
+            }
             connection.suppress_reply(begin);
         }
     }

@@ -11,9 +11,7 @@ use runtime::{Runtime, Stream};
 
 use super::EventLoop;
 use crate::phrases::TOO_MANY_CLIENTS;
-use crate::server::commands::cluster;
-use crate::server::connection::{CLIENTS_MAX, Pop};
-use crate::server::counters::Failure;
+use crate::server::connection::CLIENTS_MAX;
 use crate::server::mailbox::Mailbox;
 use crate::server::node_handle::NodeHandle;
 use crate::server::shared::{Settings, Shared};
@@ -24,9 +22,8 @@ pub(in crate::server) const WAKER: Token = Token(0);
 const LISTENER: Token = Token(1);
 const FIRST_CLIENT_TOKEN: usize = 2;
 
-/// How long a stopping server waits for the responses to open requests, and for clients to read
-/// them.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest pause between two rounds of a stopping server.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(1);
 /// How long TCP keepalive takes to close an idle connection whose client is unreachable.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The delay before a failed `accept` is retried. Another thread may free a file descriptor.
@@ -104,7 +101,27 @@ impl SocketLoop {
                 self.accept();
             }
         }
-        self.event_loop.shut_down();
+        self.shut_down(&mut events);
+    }
+
+    fn shut_down(&mut self, events: &mut Events) {
+        let mut drain = self.event_loop.begin_drain(Instant::now());
+        loop {
+            let has_input = !self.event_loop.unread.is_empty();
+            let timeout = if has_input { Duration::ZERO } else { DRAIN_INTERVAL };
+            // After an error, the drain still ends at its deadline.
+            let _ = self.poll.poll(events, Some(timeout));
+            for event in &*events {
+                if let Some(slot) = event.token().0.checked_sub(FIRST_CLIENT_TOKEN)
+                    && let Some(Some(connection)) = self.event_loop.connections.get_mut(slot)
+                {
+                    connection.stream.on_event(event);
+                }
+            }
+            if self.event_loop.drain(&mut drain, Instant::now()).is_break() {
+                return self.event_loop.close_all();
+            }
+        }
     }
 
     fn accept(&mut self) {
@@ -165,60 +182,18 @@ impl EventLoop {
             connection.is_writable |= event.is_writable();
             self.advance(slot);
         }
-    }
 
-    /// Graceful shutdown: waits for the responses to open requests, and submits no others. A client
-    /// retries a request whose connection closes without a reply, so such a request must not have
-    /// been executed.
-    fn shut_down(&mut self) {
-        let begin = Instant::now();
-        for slot in 0..self.connections.len() {
-            self.end_wait(slot, Pop::Stopping);
-        }
-        for id in self.startup_queue.clear() {
-            if let Some(slot) = self.slot_of(id.0) {
-                self.refuse(slot, Failure::Stopping, None);
-            }
-        }
-
-        loop {
-            self.send_unsent();
-            let is_last = begin.elapsed() > DRAIN_TIMEOUT || !self.shared.runtime.is_running();
-            std::thread::sleep(Duration::from_millis(1));
-            let node_events = std::mem::take(&mut *self.node_events());
-            for event in node_events {
-                self.dispatch_event(event);
-            }
-
-            let mut is_open = false;
-            for entry in &mut self.connections {
-                let Some(connection) = entry else {
-                    continue;
-                };
-                (connection.is_writable, connection.awaits_report) = (true, false);
-                if connection.write().is_err() {
-                    *entry = None;
-                } else {
-                    is_open |= connection.is_open();
-                }
-            }
-            if is_last || !is_open {
-                break;
-            }
-        }
-
-        let text = cluster::shutdown_error(&self.shared);
-        for connection in self.connections.iter_mut().flatten() {
-            if connection.has_open_request() {
-                connection.refuse(&text);
-                self.shared.mailbox.counts.failed(Failure::Unknown);
-            }
-            let _ = connection.write();
-            connection.stream.close();
+        // A connection with an open request may neither read nor write, and so miss the error.
+        if (event.is_error() || event.is_write_closed())
+            && let Some(Some(connection)) = self.connections.get(slot)
+            && connection.has_open_request()
+            && connection.stream.take_reset()
+        {
+            self.close(slot);
         }
     }
 
-    fn node_events(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
+    pub(super) fn node_events(&self) -> std::sync::MutexGuard<'_, Vec<Event>> {
         let events = self.shared.mailbox.events.lock();
         events.unwrap_or_else(PoisonError::into_inner)
     }
