@@ -47,6 +47,10 @@ const NOTICES_MAX: usize = 64;
 /// The polling interval for signals and for the exit of a node.
 const PAUSE: Duration = Duration::from_millis(50);
 
+/// How long a command waits without progress, whatever the election timeout. After 5 s without a
+/// reply, redis-py and go-redis send it again.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// File descriptors reserved for the write-ahead log, the peer links, and 256 unidentified
 /// connections to the peer port.
 const RESERVED_FILES: u64 = 300;
@@ -426,8 +430,7 @@ impl Serve {
             node = node.memory_max(bytes);
         }
         node = node.eviction(self.memory_policy).comparison_interval(self.compare_interval);
-        // A request must outlast an election.
-        node = node.request_timeout(Duration::from_secs(4).max(4 * timeout));
+        node = node.request_timeout(REQUEST_TIMEOUT);
         if let Some(entries) = self.snapshot_entries {
             node = node.snapshots(entries, 16 << 20);
         }

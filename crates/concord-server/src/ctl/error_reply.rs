@@ -2,12 +2,14 @@
 
 use std::io;
 
+use redis_machine::phrases::REJECTED;
+
 /// The text of an error reply, without its leading `-`.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct ErrorReply(pub(crate) String);
 
-/// The first word of an error reply.
+/// The first word of an error reply's [cause](ErrorReply::cause).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Code {
     ClusterDown,
@@ -27,6 +29,11 @@ impl ErrorReply {
         error.get_ref()?.downcast_ref()
     }
 
+    /// The text without the prefix that it has in a pipeline.
+    pub(crate) fn cause(&self) -> &str {
+        self.0.strip_prefix(REJECTED).unwrap_or(&self.0)
+    }
+
     /// Whether the server's release lacks the subcommand. The wording is that of Redis.
     pub(crate) fn is_unknown_subcommand(error: &io::Error) -> bool {
         Self::of(error).is_some_and(|reply| reply.0.starts_with("ERR unknown subcommand"))
@@ -42,7 +49,7 @@ impl From<ErrorReply> for io::Error {
 impl Code {
     /// Returns `None` unless the error is a reply with one of these codes.
     pub(crate) fn of(error: &io::Error) -> Option<Self> {
-        match ErrorReply::of(error)?.0.split(' ').next()? {
+        match ErrorReply::of(error)?.cause().split(' ').next()? {
             "CLUSTERDOWN" => Some(Self::ClusterDown),
             "ERR" => Some(Self::Generic),
             "MISCONF" => Some(Self::DiskFull),

@@ -96,6 +96,7 @@ mod tests {
         let down = "CLUSTERDOWN No leader, and it was not executed. Out of reach: 3";
         assert!(outcome(&[down, down]).starts_with(down));
         assert_eq!(outcome(&["UNKNOWN lost", down]), "OK");
+        assert_eq!(outcome(&["REJECTED TRYAGAIN Too many commands wait"]), "OK");
 
         for later in [&[down, down][..], &["ERR node 2 is the last voter"]] {
             let text = outcome(&[&["UNKNOWN lost"], later].concat());

@@ -34,6 +34,8 @@ mod passwords;
 mod recovery;
 #[cfg(unix)]
 mod renewal;
+#[cfg(unix)]
+mod retries;
 mod serve;
 mod size;
 mod slow_clients;

@@ -123,8 +123,9 @@ fn check_cluster(reply: &Reply) -> io::Result<()> {
     let Reply::Error(text) = reply else {
         return reply.list().iter().try_for_each(check_cluster);
     };
-    let error = io::Error::from(ErrorReply(text.clone()));
-    let is_fatal = ["OOM", "MISCONF", "LOADING"].iter().any(|code| text.starts_with(code));
+    let error = ErrorReply(text.clone());
+    let is_fatal = ["OOM", "MISCONF", "LOADING"].iter().any(|code| error.cause().starts_with(code));
+    let error = io::Error::from(error);
     if is_fatal || retry::is_retryable(&error) { Err(error) } else { Ok(()) }
 }
 
