@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use raft_core::Term;
+use replica::{Message, Routed};
 use testkit::load::table::{Act, Row};
-use testkit::load::{Ended, Entry, Hardware, Load, Outcome, Testbed, Work};
-use transport::NodeId;
+use testkit::load::{Ended, Entry, Hardware, Load, Outcome, Subject, Testbed, Work};
+use transport::cluster::Cluster;
+use transport::{Input, NodeId};
 
-use crate::load::{CHEAP_BYTES, Counters, SLOW_BYTES};
+use crate::load::{CHEAP_BYTES, Counter, Counters, SLOW_BYTES};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -156,4 +159,41 @@ fn sole_candidate_leads_although_it_replays() {
         assert_eq!(testbed.view(follower).leader, Some(follower));
         assert!(testbed.now() < start + SECOND / 2);
     }
+}
+
+#[test]
+fn successor_with_backlog_is_the_last_choice() {
+    let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
+    for (is_alone, successor) in [(false, three), (true, two)] {
+        let config = |id| Counters::default().config(id, &ids, SECOND);
+        let mut nodes = Cluster::<Routed<Counter>>::new(ids, config).start().unwrap();
+        nodes.wake(one).unwrap();
+        nodes.settle().unwrap();
+        if is_alone {
+            nodes.crash(three, 0).unwrap();
+            nodes.run(2 * SECOND).unwrap();
+        }
+
+        let term = nodes.running(one).unwrap().raft().term();
+        let message = Message::Raft(raft_core::Message::Backlog { term });
+        nodes.step(one, Input::Message { from: two, message }).unwrap();
+        assert_eq!(nodes.running(one).unwrap().successor(), Some(successor));
+    }
+}
+
+#[test]
+fn former_leader_completes_committed_writes() {
+    let hardware = Hardware { apply_time: Duration::from_millis(4), ..Hardware::lan(3, 100) };
+    let mut testbed = Testbed::new(Counters::default(), hardware);
+    // They take 8 s, and no step is long enough to extend their timeout.
+    testbed.burst(Work::write(SLOW_BYTES), Entry::Leader, 2_000);
+    testbed.offer(&[], 3 * SECOND);
+
+    let from = testbed.nodes(Entry::Leader)[0];
+    let to = testbed.nodes(Entry::Follower)[0];
+    let term = Term(testbed.view(from).term);
+    let message = Message::Raft(raft_core::Message::TimeoutNow { term });
+    testbed.links().step(to, Input::Message { from, message }).unwrap();
+    testbed.drain();
+    assert_eq!((testbed.elections(), testbed.failures()), (1, 0));
 }
