@@ -7,11 +7,12 @@
 //! | `return` | 5 | a returned element changes no score, and revives no key that was deleted since its pop |
 //! | `atomicity` | 5 | a script or a transaction that exceeds the server's limits changes nothing, and no transaction continues after a rejected script |
 //! | `growth` | 9 | under a small memory limit, no entry adds more than [`GROWTH_BYTES_MAX`] |
-//! | `default-limit` | 9 | a cluster that had no memory limit gets none from an upgrade |
+//! | `default-limit` | 9 | a cluster that has applied a command without a memory limit gets none from an upgrade |
 //!
 //! `deadlines`, `loads`, `watches` and `wakeups` have further rules, which this module also runs.
 
 use concord_harness::situations::Situations;
+use redis_commands::internal::OLDEST_LIVE;
 use redis_machine::{CallsBuilder, Command, Machine};
 use simulator::Violation;
 use transport::internal::SortedSet;
@@ -42,6 +43,9 @@ pub(super) struct Effects {
     has_memory_limit: bool,
     /// Whether the eviction policy may also evict keys without a deadline.
     evicts_any_key: bool,
+    /// Whether an entry has left an old version in force. An old log that has lost all its commands
+    /// equals that of a new cluster.
+    is_old: bool,
     deadlines: Deadlines,
     watches: Watches,
     loads: Loads,
@@ -57,6 +61,7 @@ impl Effects {
         Self {
             has_memory_limit: features.memory.is_some(),
             evicts_any_key: features.evicts_any_key(),
+            is_old: false,
             deadlines: Deadlines::new(features),
             watches: Watches::default(),
             loads: Loads::default(),
@@ -77,6 +82,7 @@ impl Effects {
         situations: &mut Situations,
     ) -> Result<(), Violation> {
         self.wakeups.check(entry, woken, after)?;
+        self.is_old |= after.cluster_version() < OLDEST_LIVE;
 
         // Older cluster versions break these rules, and their entries count only for coverage.
         let removals = self.check_removals(entry, situations);
@@ -108,7 +114,8 @@ impl Effects {
         if self.has_memory_limit && after.weight_bytes() > GROWTH_BYTES_MAX {
             return Err(entry.violation("growth", "takes the keys far beyond the memory limit"));
         }
-        if !self.has_memory_limit && after.settings().memory_in_force().bytes_max > 0 {
+        if self.is_old && !self.has_memory_limit && after.settings().memory_in_force().bytes_max > 0
+        {
             return Err(entry.violation("default-limit", "gives an old cluster a memory limit"));
         }
         Ok(())
