@@ -301,7 +301,7 @@ impl Session {
         for reply in replies::each(&self.received) {
             used += reply.len();
             let due = self.due.pop_front();
-            if due.as_ref().is_none_or(|start| !reply.starts_with(start)) {
+            if due.as_ref().is_none_or(|start| !is_match(reply, start)) {
                 let expected = due.map_or("nothing".to_owned(), |start| quoted(&start));
                 let detail = format!("a client gets {} in place of {expected}", quoted(reply));
                 return Err(Violation::new("pipeline", detail));
@@ -339,6 +339,16 @@ impl Session {
 
 fn reply(start: &str) -> Action {
     Action::Reply(start.into())
+}
+
+/// Whether a reply has this start. In a pipeline, `REJECTED` may precede a code that clients retry.
+fn is_match(reply: &[u8], start: &[u8]) -> bool {
+    let Some(cause) = reply.strip_prefix(b"-REJECTED ") else {
+        return reply.starts_with(start);
+    };
+    let retried = ["CLUSTERDOWN", "LOADING", "TRYAGAIN"].map(str::as_bytes);
+    retried.iter().any(|code| cause.starts_with(code))
+        && start.strip_prefix(b"-").is_some_and(|start| cause.starts_with(start))
 }
 
 fn echo(number: u64) -> Action {
