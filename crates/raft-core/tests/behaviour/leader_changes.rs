@@ -126,7 +126,9 @@ fn transfer_under_load_to_silent_node_ends_promptly() {
 #[test]
 fn transfer_ends_although_entries_never_drain() {
     let mut links = transfer_under_load(100);
-    links.sync_at_once(false);
+    links.drop_if(
+        |it| matches!(&it.message, Message::Append { entries, .. } if !entries.is_empty()),
+    );
     let (millis, has_succeeded) = end_of_transfer(&mut links);
     assert!(!has_succeeded && millis <= 1_150, "{millis}");
 }
