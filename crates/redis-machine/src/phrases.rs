@@ -24,3 +24,6 @@ pub const IMPORT_MARKER: &str = redis_commands::internal::IMPORT_MARKER;
 
 /// The argument of `CLUSTER LOADER` for a client that owns no load.
 pub const GUEST: u64 = redis_commands::internal::GUEST;
+
+/// The sentence that precedes [`OUT_OF_REACH`] if at least half of the members are unreachable.
+pub const NO_MAJORITY_IN_REACH: &str = "This node reaches no majority";

@@ -48,7 +48,7 @@ use std::fmt;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::{Arc, PoisonError};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use runtime::{Alarm, Error, Runtime, Tls};
 use transport::RequestId;
@@ -298,6 +298,7 @@ impl Server {
     ///
     /// Returns the node's error if it had already exited.
     pub fn stop(mut self) -> Result<(), Error> {
+        self.mailbox.stop_began.get_or_init(Instant::now);
         self.hand_over();
         self.end()
     }

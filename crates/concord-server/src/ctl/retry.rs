@@ -3,7 +3,9 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use redis_machine::phrases::{NO_RUNNING_MAJORITY, NOT_EXECUTED, OUT_OF_REACH, TOO_MANY_CLIENTS};
+use redis_machine::phrases::{
+    NO_MAJORITY_IN_REACH, NO_RUNNING_MAJORITY, NOT_EXECUTED, OUT_OF_REACH, TOO_MANY_CLIENTS,
+};
 
 use super::client::Client;
 use super::error_reply::{Code, ErrorReply};
@@ -14,7 +16,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
 /// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the
-/// second error that names unreachable members, because an election would have finished by then.
+/// second error of a node that reaches no majority, because no election can help it.
 pub(crate) fn request_with_retries(client: &mut Client, args: &[&str]) -> io::Result<String> {
     retry(|| client.request_text(args))
 }
@@ -29,7 +31,7 @@ fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> 
             Err(error) => error,
         };
         let text = error.to_string();
-        without_quorum += u32::from(text.contains(OUT_OF_REACH));
+        without_quorum += u32::from(text.contains(NO_MAJORITY_IN_REACH));
         if is_retryable(&error) && without_quorum < 2 && begin.elapsed() < TIMEOUT {
             is_unknown |= Code::of(&error) == Some(Code::Unknown);
             std::thread::sleep(PAUSE);
@@ -92,8 +94,14 @@ mod tests {
     }
 
     #[test]
-    fn unknown_outcome_persists_across_retries() {
+    fn slow_election_is_awaited_while_a_majority_is_in_reach() {
         let down = "CLUSTERDOWN No leader, and it was not executed. Out of reach: 3";
+        assert_eq!(outcome(&[down; 3]), "OK");
+    }
+
+    #[test]
+    fn unknown_outcome_persists_across_retries() {
+        let down = "CLUSTERDOWN No leader, and it was not executed. This node reaches no majority. Out of reach: 3";
         assert!(outcome(&[down, down]).starts_with(down));
         assert_eq!(outcome(&["UNKNOWN lost", down]), "OK");
         assert_eq!(outcome(&["REJECTED TRYAGAIN Too many commands wait"]), "OK");

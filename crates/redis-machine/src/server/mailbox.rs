@@ -1,8 +1,8 @@
 //! The mailbox through which the node's thread passes events to the connection loop.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use runtime::{Alarm, Handler};
 
@@ -31,6 +31,8 @@ pub(super) struct Mailbox {
     /// Wakes the event loop. `None` for in-memory connections, which have no thread to wake.
     pub(super) alarm: Option<Alarm>,
     pub(super) is_closed: AtomicBool,
+    /// When a graceful stop began, before its handover.
+    pub(super) stop_began: OnceLock<Instant>,
 }
 
 /// The node's side of the mailbox. It delivers the events of a round as one batch.

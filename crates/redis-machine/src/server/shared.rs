@@ -22,7 +22,7 @@ use super::passwords::Passwords;
 use super::slowlog::SlowLog;
 use super::warning::Warning;
 use crate::node::Totals;
-use crate::phrases::OUT_OF_REACH;
+use crate::phrases::{NO_MAJORITY_IN_REACH, OUT_OF_REACH};
 use crate::{Member, Naming};
 
 const CLIENTS_WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -196,6 +196,8 @@ impl Shared {
             let is_up = |id| links.iter().any(|link| link.peer == id && link.down.is_none());
             let listed = members.iter().map(|member| member.id);
             let ids = if self.ids.is_empty() { listed.collect() } else { self.ids.clone() };
+            let majority = ids.len() / 2 + 1;
+            let spare = ids.len().saturating_sub(majority);
             let missing = ids.into_iter().filter(|&id| id != self.settings.id && !is_up(id));
 
             let names = missing.map(|id| match members.iter().find(|member| member.id == id) {
@@ -208,6 +210,9 @@ impl Shared {
             let names: Vec<String> = names.collect();
             let text = match &names[..] {
                 [] => String::new(),
+                names if names.len() > spare => {
+                    format!(". {NO_MAJORITY_IN_REACH}. {OUT_OF_REACH}{}", names.join(", "))
+                }
                 names => format!(". {OUT_OF_REACH}{}", names.join(", ")),
             };
             self.missing = Some((Instant::now(), text));

@@ -48,12 +48,20 @@ pub(super) struct Drain {
     busy_at: Instant,
 }
 
+/// The time until the deadline. The handover and the drain share their allowance for slow commands,
+/// so that a stop takes at most twice the step limit plus 10 s.
+fn drain_timeout(step_limit: Duration, handover: Duration) -> Duration {
+    let slow = step_limit.saturating_mul(2);
+    let remaining = slow.saturating_add(DRAIN_TIMEOUT_MIN).saturating_sub(handover);
+    DRAIN_TIMEOUT_MIN.max(slow).min(remaining).max(FINISH_TIMEOUT)
+}
+
 impl EventLoop {
     pub(super) fn begin_drain(&mut self, now: Instant) -> Drain {
         self.phase = Phase::Finishing;
         let step_limit = self.shared.runtime.runtime().map_or(Duration::ZERO, Runtime::step_limit);
-        let timeout = DRAIN_TIMEOUT_MIN.max(step_limit.saturating_mul(2));
-        Drain { begin: now, timeout, busy_at: now }
+        let began = self.shared.mailbox.stop_began.get().copied().unwrap_or(now);
+        Drain { begin: now, timeout: drain_timeout(step_limit, now - began), busy_at: now }
     }
 
     /// Runs one round of a shutdown.
@@ -123,6 +131,19 @@ impl EventLoop {
             }
             let _ = connection.write();
             connection.stream.close();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn drain_is_shorter_after_a_long_handover() {
+        for (step_limit, handover, drain) in [(10, 0, 20), (10, 26, 2), (0, 0, 8), (0, 6, 2)] {
+            let [step_limit, handover] = [step_limit, handover].map(Duration::from_secs);
+            assert_eq!(drain_timeout(step_limit, handover).as_secs(), drain);
         }
     }
 }
