@@ -21,6 +21,7 @@ use core::cmp::Reverse;
 use core::time::Duration;
 
 use raft_core::Request;
+use raft_core::status::Peer;
 use transport::{Context, Input, NodeId, Time};
 
 use super::effects::RaftResponse;
@@ -205,10 +206,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    /// The next responsive and caught-up voter after `last`, in the cyclic order of their IDs.
+    /// The next responsive and caught-up voter after `last`, in the cyclic order of their IDs. One
+    /// with a backlog is the last resort.
     fn other_successor(&self, last: Option<NodeId>, now: Time) -> Option<NodeId> {
-        let rank = |id| (Some(id) > last, Reverse(id));
-        self.successor_by(|peer| is_ready(&self.raft, peer, now).then_some(rank(peer.id)))
+        let rank = |peer: &Peer| (!peer.has_backlog, Some(peer.id) > last, Reverse(peer.id));
+        self.successor_by(|peer| is_ready(&self.raft, peer, now).then_some(rank(peer)))
     }
 
     fn has_busy_follower(&self, now: Time) -> bool {
