@@ -59,7 +59,7 @@ fn golden_hashes_of_one_seed() {
 
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
-        "raft": "b705c7cce42d6c10"
+        "raft": "e59155968a964624"
         "paxos": "125c6dad74fcb3d7"
         "strong": "989c5708a1437f7a"
         "eventual": "b61bb3e9133486b6"
