@@ -66,7 +66,7 @@ pub enum SnapshotMessage<M, S> {
         /// The announcement.
         announcement: Announcement,
     },
-    /// A reply to a marker of a snapshot that the sender does not record, because it knows the ID.
+    /// A reply to a marker or `Begin` of a snapshot that the sender does not record, because it knows the ID.
     Ignored {
         /// The snapshot.
         id: SnapshotId,

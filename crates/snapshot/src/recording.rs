@@ -126,6 +126,11 @@ impl<S, M: Clone> Recordings<S, M> {
         newest.is_some_and(|&newest| Serial::of(id) <= newest)
     }
 
+    /// Whether this snapshot is being recorded.
+    pub(crate) fn is_active(&self, id: SnapshotId) -> bool {
+        self.active.iter().any(|recording| recording.id == id)
+    }
+
     /// Rule 4: the newest snapshot of that initiator, if it is later than this one.
     pub(crate) fn later_than(&self, id: SnapshotId) -> Option<SnapshotId> {
         let &Serial { incarnation, number } = self.latest_started.get(&id.initiator)?;

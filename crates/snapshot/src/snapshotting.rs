@@ -344,6 +344,9 @@ where
             self.counts.markers_refused = self.counts.markers_refused.saturating_add(1);
         } else if self.recordings.has_begun(id) {
             self.reply_if_outdated(from, id, cx);
+            if !self.recordings.is_active(id) {
+                cx.send(from, SnapshotMessage::Ignored { id });
+            }
         } else {
             self.begin(id, cx);
         }

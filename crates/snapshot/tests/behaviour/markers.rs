@@ -85,6 +85,19 @@ fn stale_initiator_is_told_newest_id() {
     assert_eq!(cluster.inject(NODE, initiator, marker(newest)).unwrap(), []);
 }
 
+/// A source gets no marker, so only this reply tells an initiator that a lost disk has used its ID.
+#[test]
+fn repeated_begin_is_ignored_once_its_recording_has_ended() {
+    let mut cluster = start();
+    let (initiator, id) = (NODES[1], id(NODES[1], 1, 1));
+    cluster.inject(NODE, initiator, marker(id)).unwrap();
+    assert_eq!(cluster.inject(NODE, initiator, SnapshotMessage::Begin { id }).unwrap(), []);
+
+    cluster.inject(NODE, NODES[2], marker(id)).unwrap();
+    let responses = cluster.inject(NODE, initiator, SnapshotMessage::Begin { id }).unwrap();
+    assert_eq!(responses, [SnapshotMessage::Ignored { id }]);
+}
+
 #[test]
 fn stranger_starts_no_recording() {
     let mut cluster = start();
