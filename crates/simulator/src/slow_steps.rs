@@ -11,10 +11,11 @@
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
+use std::sync::{Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
 use transport::environment::{Keepalives, StepMonitor};
-use transport::{NodeId, Time};
+use transport::{NodeId, Time, Token};
 
 use crate::run::Run;
 use crate::state::{Event, NEVER, Node};
@@ -127,11 +128,17 @@ pub(crate) struct Monitor {
     applied: AtomicU64,
     /// The first of the entries up to `applied` that were not taken yet.
     first_applied: AtomicU64,
+    /// The records that the process has discarded since its start.
+    discarded: Mutex<Vec<Token>>,
 }
 
 impl Monitor {
     fn new(limit: Duration, always_yields: bool) -> Self {
         Self { limit, always_yields, ..Self::default() }
+    }
+
+    pub(crate) fn take_discarded(&mut self) -> Vec<Token> {
+        core::mem::take(self.discarded.get_mut().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// The log entries that the process has applied since the previous call.
@@ -173,6 +180,10 @@ impl StepMonitor for Monitor {
 
     fn should_yield(&self) -> bool {
         self.is_slow || self.always_yields
+    }
+
+    fn discard(&self, records: &[Token]) {
+        self.discarded.lock().unwrap_or_else(PoisonError::into_inner).extend(records);
     }
 
     fn applying(&self, index: Option<u64>, _: bool) {

@@ -4,6 +4,7 @@ mod allocations;
 mod checks;
 mod common;
 mod determinism;
+mod discards;
 mod doubts;
 mod environment;
 mod eventually;
