@@ -3,9 +3,6 @@
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
-/// [`Hlc`]: crate::Hlc
-/// [restarts]: crate::docs::restarts
-///
 #[doc = include_str!("../docs/scenario.rustdoc")]
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}
