@@ -1,8 +1,5 @@
 //! Guides, included from the crate's `docs` directory.
 
-#[doc = include_str!("../docs/guarantees.md")]
-pub mod guarantees {}
-
 /// [`crates/raft-core/docs/membership.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/guide.md")]

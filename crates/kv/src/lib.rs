@@ -1,4 +1,3 @@
-//! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
 //!
 #![doc = include_str!("../README.md")]

@@ -1,8 +1,5 @@
 //! Guides, included from the crate's `docs` directory.
 
-#[doc = include_str!("../docs/glossary.md")]
-pub mod glossary {}
-
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 

@@ -1,8 +1,5 @@
 //! Guides, included from the `docs` directory.
 
-#[doc = include_str!("../docs/constructions.md")]
-pub mod constructions {}
-
 #[doc = include_str!("../docs/expressions.md")]
 pub mod expressions {}
 

@@ -1,4 +1,3 @@
-//! [constructions]: crate::docs::constructions
 //! [expressions]: crate::docs::expressions
 //! [guarantees]: crate::docs::guarantees
 //! [`crates/runtime/docs/formats.md`]: # "A file of the repository"
