@@ -30,6 +30,15 @@
 //!
 //! A *control* is the same procedure in a setting where the theorem does not apply. A witness there
 //! indicates a bug in the `Subject` implementation or in the adversary.
+//!
+//! # Correspondence with the paper
+//!
+//! | Gilbert and Lynch | method of `Adversary` |
+//! |---|---|
+//! | Theorem 1: in an asynchronous network with message loss, no service is both linearizable and available | `refute` |
+//! | Theorem 2: the same holds in a partially synchronous network with message loss | `refute`, because timers keep running during the partition |
+//! | Corollary 1.1: in an asynchronous network, it holds even if only loss-free executions must be linearizable | `bounded_delay` above the protocol's assumed bound yields a witness |
+//! | With clocks, bounded delay and no loss, both are achievable | `bounded_delay` within that bound yields no witness |
 
 use alloc::boxed::Box;
 use alloc::vec;

@@ -1,5 +1,3 @@
-//! [method]: crate::docs::method
-//!
 #![doc = include_str!("../README.md")]
 #![no_std]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -8,9 +6,6 @@
 extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
-
-#[cfg(any(doc, doctest))]
-pub mod docs;
 
 mod equations;
 

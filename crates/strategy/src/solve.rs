@@ -1,4 +1,15 @@
 //! The solver driver: a greedy warm start, then column generation if that is not already optimal.
+//!
+//! The optimal strategy is the solution of a linear program with one column per quorum. That is too
+//! large to write down, so the solver generates the columns:
+//!
+//! 1. The simplex method solves the program over the quorums found so far, and yields a dual price
+//!    for each node.
+//! 2. The cheapest quorum under these prices is added. If it does not improve the strategy, no
+//!    quorum does.
+//! 3. By weak duality, the same prices give a lower bound for every strategy. The bound is
+//!    recomputed for each result, and its distance from the strategy's value is the gap of the
+//!    `Certificate`.
 
 use core::fmt::Debug;
 

@@ -1,4 +1,0 @@
-//! Guides, included from the `docs` directory.
-
-#[doc = include_str!("../docs/method.md")]
-pub mod method {}
