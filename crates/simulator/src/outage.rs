@@ -24,6 +24,9 @@
 //! Most outages hit the *busiest* node, which has sent the most messages and successful responses.
 //! That is usually the leader. The critical moments of a protocol are short, so an outage begins while
 //! one of the victim's next messages is in flight, if it sends or receives any.
+//!
+//! With `delay`, half of the outages that are partitions deliver the messages in flight at their
+//! end. In a campaign, most such partitions come with the largest clock drift.
 
 use core::ops::Range;
 use core::time::Duration;
