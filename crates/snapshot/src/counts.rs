@@ -23,7 +23,8 @@
 //! - The runs that it counts began before that cut, so none of them follows the sender's.
 //!
 //! An announcement stays true, so it may be late, repeated, or relayed by any node. Without a
-//! restart, the check needs none.
+//! restart, the check needs none. Without `Fifo`, a node announces its start to each neighbour. If
+//! that message is lost, a snapshot may need one more attempt.
 
 use alloc::vec::Vec;
 
