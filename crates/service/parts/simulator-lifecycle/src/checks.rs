@@ -1,4 +1,20 @@
-//! Life-cycle invariants. The README lists them.
+//! Life-cycle invariants.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `lost-write` | the responses of a cluster are consistent with one counter, which starts from its backup |
+//! | `second-cluster` | no empty node bootstraps a second cluster if it can know of the first. A node that runs a second cluster alone exits when the members reach it |
+//! | `origin` | a node knows the origin of its log from the first record on, also after a crash, unless the cluster was imported |
+//! | `exit` | each exit has a documented cause that actually applies |
+//! | `stored-verdict` | a node does not run again after it has exited for one of these reasons: it has the only copy of acknowledged writes, it is an old copy, it was excluded, or its forced recovery was rejected |
+//! | `lost-records` | no node accepts a message from a peer that has lost a record which the node had seen |
+//! | `readiness` | a ready node has free disk space, and has applied all that was committed before its start |
+//! | `replacement` | a cluster is not healthy between the removal of a replaced voter and the promotion of its successor |
+//! | `live-majority` | no leader changes to a set of voters unless a majority of them has responded within 3 s |
+//! | `removed-node` | a removed node is never a member again, unless a call of `add` in `service` is still pending or has an unknown outcome |
+//! | `not-executed` | a write or membership change that was reported as not executed has no effect |
+//! | `copy` | two clusters exchange no message, and admit none of each other's nodes. After an import, no leader dials the old cluster |
+//! | `rejoin` | within 60 s after the faults, every node that was not removed is a voter that serves requests, and the cluster is healthy by the rule of `ctl status` |
 //!
 //! They compare the behaviour of nodes with the simulation's ground truth: the history of each
 //! cluster and of each data directory. They never read a node's files.
@@ -7,7 +23,10 @@
 //! of an old copy violates `exit` in two cases: the intact node has a quorum, or the copy is the
 //! only member of its own configuration.
 //!
-//! A cluster in an undetectable situation is *exempt* from most invariants until it is abandoned.
+//! Nodes cannot detect the situations that `runtime/docs/identity.md` lists. The run counts them,
+//! and such a cluster is *exempt* until it is abandoned: only `stored-verdict`, `lost-records` and
+//! `copy` apply to it.
+//!
 //! Exemptions are decided from the operator's actions and the delivered frames. The exemption for a
 //! quorum of excluded nodes ends earlier, once they have rejected the recovered node.
 //!

@@ -1,4 +1,24 @@
 //! Exhaustive testing: runs a selection of short action sequences, and reports those that fail.
+//!
+//! The actions are 4 s apart, and there are no other faults. Nothing is repaired before the last
+//! action. Each sequence has one schedule; the seeds vary the timing.
+//!
+//! ```console
+//! $ cargo run --release -p service --example campaign -- memory running:2
+//! $ cargo run --release -p service --example campaign -- disk founding:4
+//! $ cargo run --release -p concord-campaigns --example sequences -- running:3:1/8
+//! $ cargo run -p service --example campaign -- memory by-id,3+0,unstated,lose:1+2,stop:3
+//! ```
+//!
+//! | selection | sequences |
+//! |---|---|
+//! | `running:DEPTH` | clusters of 1+0, 3+0, 1+2 and 3+1 initial and added nodes, by ID and by name, with and without a configured cluster ID: 7,600 up to depth two, and 190,552 up to depth three |
+//! | `founding:DEPTH` | one or three initial members that have never run, by ID and by name: 15,004 up to depth four |
+//! | `returning:DEPTH` | 32 longer sequences in which old copies or excluded nodes return, and up to DEPTH further steps |
+//! | any, with `:I/N` | every Nth of them, from the Ith on |
+//! | a name, as a failure prints it | that sequence, with its timeline |
+//!
+//! The header of `sequence.rs` defines the steps in a name, such as `lose:1+2`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,8 +51,8 @@ pub struct Enumeration {
 pub struct BadSelection(String);
 
 impl Enumeration {
-    /// Runs the sequences of a selection, which the README describes. `command` is the shell
-    /// command that takes a selection, and `install` prepares the hosts of one run.
+    /// Runs the sequences of a selection, which the module's header describes. `command` is the
+    /// shell command that takes a selection, and `install` prepares the hosts of one run.
     ///
     /// # Errors
     ///

@@ -1,5 +1,3 @@
-//! [`crates/runtime/docs/identity.md`]: # "A file of the repository"
-//!
 #![doc = include_str!("../README.md")]
 
 mod application;

@@ -1,4 +1,19 @@
 //! The entry point: host configurations and a workload for one simulated life cycle.
+//!
+//! A program implements `Application`, and a `Simulation` supplies the processes and the workload
+//! for the crate `simulator`.
+//!
+//! A cluster has one to three initial members, and up to four nodes that are added at once. Its
+//! nodes are configured either *by name* or *by ID*, with an address for each ID. For 24 s, a
+//! client increments and reads a counter, the simulator injects its faults, and an operator acts at
+//! random. At the end, each cluster must acknowledge a write, and each of its nodes must return it.
+//!
+//! These are not simulated:
+//!
+//! - Sockets, TLS and name resolution.
+//! - The encoding of the process's messages and records, and the files of the write-ahead log.
+//! - Slow steps.
+//! - The commands of `ctl` and `serve --join`, whose requests the operator sends itself.
 
 use std::cell::RefCell;
 use std::fmt;
