@@ -1,4 +1,9 @@
 //! The write-ahead log of `runtime` as the simulator's stored log.
+//!
+//! In one of eight runs of `raft` and `redis`, each record also passes through that log, on a
+//! simulated disk. A crash occurs between two file operations, also during recovery. Unsynced
+//! sectors, renames and deletions persist in any order, or are lost. The log must recover every
+//! acknowledged record, and nothing that an earlier crash has lost.
 
 use runtime::internal::simulated::SimulatedLog;
 use simulator::StoredLog;

@@ -3,6 +3,12 @@
 //!
 //! The crate `simulator-lifecycle` has the hosts, the operator and the invariants. This module
 //! installs the server's node on those hosts.
+//!
+//! With three or more nodes, every fourth seed (2, 6, and so on) is such a run. It draws its own
+//! hosts and has one client, regardless of `--nodes`, `--clients` and `--ops`. It has neither
+//! variants of faults nor the real write-ahead log, so a campaign that names a variant has no such
+//! seeds. A violation includes the state of each host, and shrinking also removes unnecessary kinds
+//! of actions.
 
 mod server;
 

@@ -1,4 +1,28 @@
 //! Scenarios: the options that, together with a seed, determine a simulated run.
+//!
+//! # What a seed selects
+//!
+//! The simulator's fault model describes the faults and their variants.
+//!
+//! - Each seed draws its faults and the nodes' limits, including small ones. For Raft, Paxos and
+//!   `strong`, it also draws majorities, flexible quorums or weights.
+//! - Three to six favoured commands make up half of a seed's traffic.
+//! - In three of four seeds, events trigger faults. A Raft node is isolated, paused or crashed just
+//!   after it votes, wins an election, starts a transfer, appends a membership entry, truncates its
+//!   log, handles a snapshot or restarts.
+//! - Every 32nd seed has an outage of 70 s. Its kind and its victim rotate. Clients spend about a
+//!   fifth of their operations on it, so that most remain for the time after the timers have
+//!   expired.
+//! - During a slow step, a node's heartbeats are repeated, as in the server.
+//! - Nodes of Paxos and `strong` also lose their disks, one at a time. A node whose disk may hold
+//!   the only copy declines to rejoin and keeps its disk, which is counted as `return refused`.
+//! - In the seeds that run the founding handshake, `paxos`, `groups`, `strong`, `eventual` and
+//!   `counter` wipe disks without declaring it, and the node may stay out. `paxos` and `strong`
+//!   keep a quorum, `groups` one node, and the others a copy of every version.
+//! - Only swarm campaigns with crashes include quorum loss, restores from a global snapshot, and
+//!   life cycles.
+//!
+//! In a minimized run, every check runs after every step.
 
 use concord_harness::case::{Case, Setup, nanos};
 use concord_harness::disks::EmptyLogs;

@@ -1,4 +1,13 @@
 //! Registry of the simulated protocols, with one module for each.
+//!
+//! # Adding a protocol
+//!
+//! 1. Implement `System` of `concord-harness` in a new module of `systems`. Check the protocol's
+//!    guarantees, rather than repeating the conditions in its code.
+//! 2. Register it here: the module, a variant of `Protocol`, `ENTRIES`, `ALL`, the length of
+//!    `DEFAULT`, and `property`. Leave `CORE` as it is.
+//! 3. Add a mutant with a `simulator` entry, and see the campaign find it.
+//! 4. Add its row to the output that `concord/docs/simulate.md` shows.
 
 mod clocks;
 mod eventual;

@@ -1,4 +1,7 @@
 //! Simulated system for single-decree Paxos.
+//!
+//! The success of a `Propose` or a `Learn` is checked by the history, and by the decision on a
+//! write quorum of disks. One in 32 runs is still undecided when the faults end.
 
 mod clients;
 mod invariants;

@@ -1,4 +1,22 @@
 //! Simulated system for the linearizable key-value store on Raft.
+//!
+//! A seed draws leases, follower reads, membership changes and transfers independently. Two of nine
+//! runs keep the store in a simulated database with external snapshots. One in ten loses a quorum
+//! permanently, which ends the clients' history. Half of the seeds have a small
+//! `transfer_log_bytes_max`. There, `bounded-log` also checks what each compaction retains, even
+//! during faults and transfers.
+//!
+//! The clients contact any node that considers itself the leader, even an isolated one. The
+//! linearizability checker gets the order of the log as a witness, and searches only if that is
+//! invalid.
+//!
+//! | request | its success is checked by | after the faults, it must succeed at |
+//! |---|---|---|
+//! | `Propose` | the history; `lost-is-not-committed` for a failure | the leader |
+//! | `Read` | the history, `stale-read`, `read-quorum` | the leader; with follower reads, every voter and learner |
+//! | `Snapshot` | `snapshot-safety`, `bounded-log` | every member |
+//! | `Change` | `request-effect`, `membership-change` | the leader, until every node votes |
+//! | `Transfer` | `request-effect` | the leader, and the successor must win the next term |
 
 mod clients;
 mod contacts;

@@ -21,6 +21,14 @@
 //! | `leases`, `expired_reads`, `contest` | log time against the simulator's true time |
 //! | `overload` | a flood of writes, and unknown outcomes without a fault |
 //! | `coverage` | the rare situations that a campaign has to reach |
+//!
+//! The reference model runs the state machine under test, so it checks replication and not command
+//! semantics. The independent rules on the results of entries apply from cluster version 5 on.
+//!
+//! Idle periods last up to two minutes, and minutes may pass between `WATCH` and `EXEC`.
+//! Connections also send RESP3, inline and malformed requests. A quarter of the seeds start from a
+//! log of an earlier cluster version. Half of the seeds have a small `transfer_log_bytes_max`, as
+//! in the Raft campaign.
 
 mod clients;
 mod commands;

@@ -1,5 +1,17 @@
 //! Simulated system for Chandy–Lamport snapshots, taken while banks transfer money. Some seeds run
 //! `restore.rs` or `stages.rs` instead.
+//!
+//! | seeds | system | checks |
+//! |---|---|---|
+//! | 3 of 8 | banks in `Fifo<Snapshotting>` | vector clocks, channel journals, money, marker counts |
+//! | 2 of 8 | a restore with `CheckedRestore` | the restored states and channels, at every start of a node |
+//! | 2 of 8 | stages in `Checkpointed`, with bursts, restores and lost disks, in meshes, rings and pipelines | channel journals, checkpoint IDs, backpressure |
+//! | 1 of 8 | stages in bare `Snapshotting`, with lost disks | channel journals |
+//!
+//! After the faults, each node takes a snapshot. It must complete unless there was a loss that the
+//! process does not tolerate. Bare `Snapshotting` may also fail after a lost disk: with a timeout,
+//! because the node repeats its snapshot IDs, or for good, if a peer may have missed the
+//! announcement.
 
 mod clients;
 mod invariants;

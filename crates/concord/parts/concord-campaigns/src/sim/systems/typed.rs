@@ -3,6 +3,16 @@
 //!
 //! All check that the replicas are equal at the end, and run the founding handshake in some seeds.
 //! Only `counter` wipes disks, because the tokens of sessions grow while a member stays out.
+//!
+//! | rule | holds if |
+//! |---|---|
+//! | `last-writer-wins` | a write returns its own value, and the greatest timestamp remains |
+//! | `merge`, `delta` | on a sample of the returned values, merges commute and report whether they changed the state, and a delta has the effect of its update |
+//!
+//! Each kind of conflict is a required situation: timestamp ties, concurrent additions, concurrent
+//! removals, and an update that is concurrent with a removal or a delete. The stores replicate
+//! whole states. The model tests of `crdt` cover replication by deltas or by `Diff`, and maps of
+//! sets or registers.
 
 mod causal;
 mod counter;

@@ -9,6 +9,9 @@
 //!
 //! It addresses any node that considers itself the leader. All nodes must be members at the end,
 //! because their states are compared.
+//!
+//! The operator acts 5 to 200 times in a run. The rule `removals` requires that a removal is
+//! reported once the node is no longer needed.
 
 use std::time::Duration;
 

@@ -2,6 +2,10 @@
 //!
 //! Many bugs need one feature to change a key while another is active on it. With keys that are
 //! drawn independently, a campaign reaches some of these pairs only a few times.
+//!
+//! So in half of the seeds, clients favour keys that have a deadline, a watcher or a blocked
+//! client. Each combination of these with an expiry, an eviction, a rename, a script, a transaction
+//! or a blocking pop is a required situation.
 
 use concord_harness::situations::Situations;
 use transport::Time;

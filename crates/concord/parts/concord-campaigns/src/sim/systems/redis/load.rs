@@ -1,4 +1,9 @@
 //! The requests that `ProgressCheck` sends after the faults, to check progress under load.
+//!
+//! The leader gets writes, and a read every 20 ms. Every member must catch up within 20 s
+//! (`progress`). With frequent snapshots, it must then compact its log within two snapshot
+//! intervals and 2 s (`bounded-log`). In one of eight seeds, this load also lasts until all earlier
+//! requests have finished, and no client is blocked while its element is available.
 
 use std::time::Duration;
 

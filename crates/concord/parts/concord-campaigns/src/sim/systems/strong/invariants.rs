@@ -5,6 +5,8 @@
 //! | monotonic versions, one value per timestamp, the timestamp floor after a rejoin, a bounded log | after every step |
 //! | a timestamp is used once | at every acknowledged write |
 //! | a write quorum of disks holds every acknowledged write | at every crash, every 512 steps, and at the end |
+//!
+//! The rule `rejoin-floor` requires that a node rejoins above every counter of its lost disks.
 
 use std::cell::RefCell;
 use std::rc::Rc;
