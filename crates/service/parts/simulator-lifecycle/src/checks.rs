@@ -16,7 +16,7 @@
 //! | `copy` | two clusters exchange no message, and admit none of each other's nodes. After an import, no leader dials the old cluster |
 //! | `rejoin` | within 60 s after the faults, every node that was not removed is a voter that serves requests, and the cluster is healthy by the rule of `ctl status` |
 //!
-//! They compare the behaviour of nodes with the simulation's ground truth: the history of each
+//! The rules compare the behaviour of nodes with the simulation's ground truth: the history of each
 //! cluster and of each data directory. They never read a node's files.
 //!
 //! An *old copy* is a node whose data directory was rolled back. An intact node that exits because
