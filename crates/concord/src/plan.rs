@@ -38,7 +38,7 @@ Examples:
   concord plan --expr '(a*b)+(c*d)' --fr 0.9    load and resilience of quorums
   concord plan --n 3 --r 1 --w 1 --fit lnkd-disk
                                                 staleness of three replicas
-  concord plan --format-help                    the file format, with examples
+  concord plan --format-help                    the file format, with an example
   concord plan cluster.toml --simulate          compare with a simulation
 
 Exit codes: 0 every result is known, 1 a simulated state machine contradicts the
@@ -47,7 +47,7 @@ pub(crate) struct Command {
     /// The plan, in TOML.
     #[arg(value_name = "FILE.toml")]
     file: Option<PathBuf>,
-    /// Print the reference of the file format, with three worked examples.
+    /// Print the reference of the file format, with a worked example.
     #[arg(long, exclusive = true)]
     format_help: bool,
     #[command(flatten)]

@@ -1,6 +1,8 @@
-//! Checks the examples in `docs/plan-format.md` against the real output.
+//! Checks the example plans, and the one in `docs/plan-format.md`, against the real output.
 
 use std::path::{Path, PathBuf};
+
+use expect_test::expect_file;
 
 use super::concord;
 
@@ -11,46 +13,35 @@ fn plans() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/plans")
 }
 
-/// The commands in the guide, each with its documented output.
-fn commands() -> Vec<(Vec<&'static str>, &'static str)> {
-    let mut commands = Vec::new();
-    for block in FORMAT.split("```console\n").skip(1) {
-        let block = block.split("\n```").next().unwrap_or("");
-        let (command, printed) = block.split_once('\n').unwrap_or((block, ""));
-        let arguments = command.strip_prefix("$ concord ").expect("a command");
-        commands.push((arguments.split(' ').collect(), printed));
+/// The output of a successful `concord plan` on an example.
+fn output_of(arguments: &[&str]) -> String {
+    let output = concord(&plans(), &[&["plan"][..], arguments].concat());
+    assert_eq!((output.code, output.err.as_str()), (0, ""), "{arguments:?}");
+    for line in output.out.lines() {
+        assert!(line.chars().count() <= 100, "{arguments:?}: {line}");
     }
-    commands
+    output.out
 }
 
 #[test]
-fn examples_print_documented_output() {
-    let dir = plans();
-    let commands = commands();
-    assert!(commands.len() >= 3);
-    for (arguments, printed) in commands {
-        let output = concord(&dir, &arguments);
-        assert_eq!((output.code, output.err.as_str()), (0, ""), "{arguments:?}");
-        assert_eq!(output.out.trim_end(), printed, "{arguments:?}");
-        for line in output.out.lines() {
-            assert!(line.chars().count() <= 100, "{arguments:?}: {line}");
-        }
-    }
+fn guide_quotes_example_and_its_output() {
+    let text = std::fs::read_to_string(plans().join("dynamo.toml")).expect("a plan");
+    let block = format!("This is `dynamo.toml`:\n\n```toml\n{text}```\n");
+    assert!(FORMAT.contains(&block), "{block}");
+
+    let printed = output_of(&["dynamo.toml"]);
+    let block = format!("```console\n$ concord plan dynamo.toml\n{printed}```\n");
+    assert!(FORMAT.contains(&block), "{block}");
 }
 
 #[test]
-fn guide_quotes_example_files_verbatim() {
-    let mut shown = 0;
-    for file in std::fs::read_dir(plans()).expect("the examples") {
-        let path = file.expect("a file").path();
-        let name = path.file_name().and_then(|name| name.to_str());
-        let name = name.expect("a name");
-        let text = std::fs::read_to_string(&path).expect("a plan");
-        let block = format!("This is `{name}`:\n\n```toml\n{text}```\n");
-        assert!(FORMAT.contains(&block), "{block}");
-        shown += 1;
-    }
-    assert_eq!(shown, commands().len());
+fn other_examples_print_recorded_output() {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/plans");
+    let path = dir.join("three-zones.txt");
+    expect_file![path].assert_eq(&output_of(&["three-zones.toml", "--all"]));
+
+    let path = dir.join("grid.txt");
+    expect_file![path].assert_eq(&output_of(&["grid.toml"]));
 }
 
 #[test]
