@@ -121,7 +121,7 @@ impl Timed {
 pub struct Round {
     /// CPU nanoseconds per operation.
     pub ns: f64,
-    /// Other quantities, by the names that the README defines.
+    /// Other quantities, by the names that `report/row.rs` defines.
     pub figures: BTreeMap<String, f64>,
     /// What the contender concluded, such as a checker's verdict.
     pub result: Option<String>,

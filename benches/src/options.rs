@@ -22,7 +22,7 @@ pub struct Options {
     /// Run fewer cases and samples (under half a minute)
     #[arg(long)]
     pub quick: bool,
-    /// Print one JSON object per row on standard output (see the README for the fields)
+    /// Print one JSON object per row on standard output (`src/report/row.rs` has the fields)
     #[arg(long)]
     pub json: bool,
     /// Interleaved samples per case [default: 5; 9 for `merge`, `clocks` and `crdt`; 3 with

@@ -2,6 +2,20 @@
 //! partitions.
 //!
 //! Each library has an adapter module, and all run the same loop, [`drive`].
+//!
+//! To add a library, implement `Cluster` for it in a new file in `src/raft`. All libraries share
+//! the measurement and the checks:
+//!
+//! ```
+//! use benches::raft::{Load, Mode, contenders};
+//!
+//! let load = Load { nodes: 3, payload_bytes: 128, mode: Mode::Sync { batch: 64 }, proposals: 640, cuts_log: true };
+//! for contender in contenders() {
+//!     let sample = contender.run(&load)?;
+//!     assert_eq!(sample.operations, 640);
+//! }
+//! # Ok::<(), benches::Error>(())
+//! ```
 
 mod cluster;
 pub use cluster::{Cluster, Contender, Tally, drive};

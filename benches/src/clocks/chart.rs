@@ -1,4 +1,7 @@
 //! The SVG plot of merge time by clock size, readable on light and dark backgrounds.
+//!
+//! `merge` and `clocks` write it with `--svg FILE`. The rustdoc of `clocks` embeds a copy of that
+//! plot; update it with `base64 -w0 merge.svg > merge.svg.base64`.
 
 use plotters::element::{DashedPathElement, PathElement};
 use plotters::prelude::*;

@@ -1,4 +1,21 @@
 //! The result row of every benchmark, which is also its JSON schema.
+//!
+//! Every benchmark has the same fields, and one that does not apply is `null`. In each case, our
+//! row comes first. Besides the fields of [`Row`], a JSON object has `bench`, the name of the
+//! benchmark. In `merge` and `clocks`, its `kernel` is the SIMD kernel of our dense clocks. An
+//! operation of `consistency` is a whole check.
+//!
+//! | benchmark | `figures` |
+//! |---|---|
+//! | `merge`, `clocks`, `crdt` | `allocations` per operation, `cycles_per_entry`, `bytes` of a message or of an entry in memory, and `summary_bytes` of a request for a lost delta |
+//! | `raft`, `simulator` | `rate` (operations per CPU second); per operation, `messages`, `allocations` and `allocated_bytes` |
+//! | `raft --graphs` | `graphs`, `graphs_survived`; in election timeouts, `recovery_median` and `recovery_max` |
+//! | `consistency` | `items` (operations, steps, transactions or bytes of the input), `rate` (items per CPU second), `peak_mib` |
+//! | `cap-model` | `value` (the computed load or probability), `laps` (repetitions per round) |
+//! | `serve` | `throughput` (operations per second), `median_ms` and `p99_ms` of the latency, `log_bytes` of the leader per operation |
+//! | `state` | `mb`, `seconds` or `factor` |
+//!
+//! Allocation counts cover the measuring thread.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +38,7 @@ pub struct Row {
     pub ns: Option<Spread>,
     /// A peer's time divided by ours, within each round. Above 1, we are faster.
     pub ratio: Option<Spread>,
-    /// Other quantities, by the names that the README defines. Each is a median over the rounds.
+    /// Other quantities, by the names in the module's header. Each is a median over the rounds.
     pub figures: BTreeMap<String, f64>,
     /// What the contender concluded, such as a checker's verdict.
     pub result: Option<String>,
