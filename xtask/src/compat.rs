@@ -5,6 +5,10 @@
 //! 2. [`user`] compiles and runs them in a package outside the workspace.
 //! 3. [`names`] looks for the release's crates, features, flags, JSON fields and metrics.
 //! 4. [`breaks`] compares what failed with the list of intended breaks.
+//!
+//! The programs include `concord-demo` and `simulate_raft_rs`. A block's attributes apply as in
+//! rustdoc. The task skips the crates without a stable API, but covers the internal crates on which
+//! a public library depends.
 
 mod blocks;
 mod breaks;

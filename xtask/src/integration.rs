@@ -12,6 +12,11 @@
 //! | `ordinary_day` | the ignored test of real servers |
 //! | `raft_rs` | the example that simulates another library |
 //! | `summary` | the final table and the failures |
+//!
+//! The ignored tests include the table of overload, for `Routed` and for a `service`. Two more play
+//! an ordinary day on three real servers and on a `service`, and fail if a warning blames a healthy
+//! node or names a wrong cause. Some ignored tests are left to `hosts --operators` and `compat
+//! --binary`, and two record fixtures only if you name a release.
 
 mod fuzz;
 mod injected_bugs;

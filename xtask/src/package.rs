@@ -3,6 +3,10 @@
 //! Some of their names belong to other projects, so each package is `concord-NAME`, with the same
 //! library name. The task copies them into a generated workspace, and changes only manifests and
 //! Markdown pages. It omits tests and examples, whose dependencies would need packages too.
+//!
+//! An internal part has its own package, and is not in that of its owner. Each manifest records
+//! `commit` and `dirty` under `[package.metadata.concord]`, unless the sources are an archive
+//! without Git. It requests all features but `weaken` for hosted documentation.
 
 mod check;
 mod manifests;

@@ -1,4 +1,15 @@
 //! The kinds of faults, and their names.
+//!
+//! # Adding a fault
+//!
+//! 1. Add it at the end of `Fault`, with its parents if it is a variant, and add a field to
+//!    `FaultPlan`, off by default. While it is off, it must draw no random choice, so that existing
+//!    seeds keep their runs.
+//! 2. Inject and count it. Handle it in `FaultPlan::enabled` and `without`; a variant also needs a
+//!    bit in `simulation/scenario.rs`.
+//! 3. Test it with a process that fails only under this fault.
+//! 4. Draw it in `swarm.rs`. That changes the runs of users' seeds too, so say it in the changelog.
+//! 5. Run `cargo xtask golden`, and update `docs/faults.md`.
 
 use core::fmt;
 use core::str::FromStr;

@@ -4,6 +4,8 @@
 //! Cargo puts all examples of a workspace into one directory, so their names must differ.
 //!
 //! The step also runs the tests that start examples as real processes, which share this build.
+//!
+//! An example must print something and succeed within 5 minutes, unless [`NOT_RUN`] lists it.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;

@@ -3,6 +3,8 @@
 //! They use the toolchain that `.ci/toolchains` installs, and fail without it. Code for another
 //! target is only type-checked, which needs neither a linker nor a C compiler for it. Any warning
 //! is a failure. Only the step `32-bit` runs tests on another target.
+//!
+//! The tests and the criterion benchmark of `benches` need a C compiler, so they are left out.
 
 use std::path::PathBuf;
 use std::process::Command;
