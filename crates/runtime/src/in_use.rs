@@ -19,10 +19,14 @@ use transport::Warning;
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(30);
 pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How long an opening is repeated after Windows has denied it.
+const DENIED_WAIT_MAX: Duration = Duration::from_secs(1);
+
 /// Error codes of Windows.
 const ACCESS_DENIED: i32 = 5;
 const SHARING_VIOLATION: i32 = 32;
 const LOCK_VIOLATION: i32 = 33;
+const DIR_NOT_EMPTY: i32 = 145;
 
 /// An operation that another program can prevent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -55,12 +59,26 @@ impl Access {
             // Windows reports this for a mapped file, for an open target of a rename, and for a
             // directory that contains an open file.
             ACCESS_DENIED => self == Self::Rename,
+            // Without POSIX deletion, a removed file keeps its name until its last reader closes it.
+            DIR_NOT_EMPTY => self == Self::Rename,
             _ => false,
         }
     }
 
+    /// How long the operation is repeated after this error, if at all.
+    fn wait_after(self, error: &io::Error, wait_max: Duration) -> Option<Duration> {
+        if self.is_blocked(error) {
+            return Some(wait_max);
+        }
+
+        // Windows denies the opening of a file whose removal is pending. Missing permissions have
+        // the same code, so the wait is short, and the file is not reported as in use.
+        let is_denied = cfg!(windows) && error.raw_os_error() == Some(ACCESS_DENIED);
+        is_denied.then_some(wait_max.min(DENIED_WAIT_MAX))
+    }
+
     /// Repeats `operation` for up to `wait_max` while its file is in use. Calls `on_wait` before
-    /// the first pause.
+    /// the first pause for a file in use.
     pub(crate) fn retry<T>(
         self,
         wait_max: Duration,
@@ -68,18 +86,23 @@ impl Access {
         mut operation: impl FnMut() -> io::Result<T>,
     ) -> io::Result<T> {
         let mut on_wait = Some(on_wait);
-        let mut deadline = None;
+        let mut first_failure: Option<Instant> = None;
         loop {
             let error = match operation() {
-                Err(error) if self.is_blocked(&error) => error,
-                result => return result,
+                Ok(value) => return Ok(value),
+                Err(error) => error,
+            };
+            let Some(wait) = self.wait_after(&error, wait_max) else {
+                return Err(error);
             };
 
             let now = Instant::now();
-            if now >= *deadline.get_or_insert(now + wait_max) {
+            if now >= *first_failure.get_or_insert(now) + wait {
                 return Err(error);
             }
-            if let Some(on_wait) = on_wait.take() {
+            if self.is_blocked(&error)
+                && let Some(on_wait) = on_wait.take()
+            {
                 on_wait(&error);
             }
             thread::sleep(RETRY_INTERVAL);
@@ -131,6 +154,21 @@ mod tests {
         let blocks = |access: Access| [2, 5, 32, 33, 112].map(|code| access.is_windows_block(code));
         assert_eq!(blocks(Access::Open), [false, false, true, true, false]);
         assert_eq!(blocks(Access::Rename), [false, true, true, true, false]);
+    }
+
+    #[test]
+    fn pending_removal_blocks_removal_of_directory() {
+        assert!(Access::Rename.is_windows_block(DIR_NOT_EMPTY));
+        assert!(!Access::Open.is_windows_block(DIR_NOT_EMPTY));
+    }
+
+    #[test]
+    fn denied_opening_is_repeated_briefly_on_windows() {
+        let denied = io::Error::from_raw_os_error(ACCESS_DENIED);
+        let wait_after = |wait_max| Access::Open.wait_after(&denied, wait_max);
+        assert_eq!(wait_after(WAIT_MAX), cfg!(windows).then_some(DENIED_WAIT_MAX));
+        assert_eq!(wait_after(Duration::ZERO), cfg!(windows).then_some(Duration::ZERO));
+        assert!(!Access::Open.is_blocked(&denied));
     }
 
     #[test]
