@@ -14,22 +14,6 @@ pub mod glossary {}
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
-/// [event-loop]: crate::docs::event_loop
-/// [external-snapshots]: crate::docs::external_snapshots
-/// [leadership]: crate::docs::leadership
-/// [membership]: crate::docs::membership
-/// [multi-raft]: crate::docs::multi_raft
-/// [quorum-loss]: crate::docs::quorum_loss
-/// [quorums]: crate::docs::quorums
-/// [reads]: crate::docs::reads
-/// [snapshots]: crate::docs::snapshots
-/// [storage]: crate::docs::storage
-/// [testing-storage]: crate::docs::testing_storage
-/// [tuning]: crate::docs::tuning
-///
-#[doc = include_str!("../docs/guide.md")]
-pub mod guide {}
-
 #[doc = include_str!("../docs/how-raft-works.md")]
 pub mod how_raft_works {}
 
@@ -48,11 +32,6 @@ pub mod multi_raft {}
 
 #[doc = include_str!("../docs/quorum-loss.md")]
 pub mod quorum_loss {}
-
-/// [membership]: crate::docs::membership
-///
-#[doc = include_str!("../docs/quorums.md")]
-pub mod quorums {}
 
 #[doc = include_str!("../docs/reads.md")]
 pub mod reads {}

@@ -5,12 +5,11 @@ pub mod blocking {}
 
 /// [blocking]: crate::docs::blocking
 /// [errors]: crate::docs::errors#pipelines
-/// [events]: crate::docs::events
 /// [memory]: crate::docs::memory
 /// [monitoring]: crate::docs::monitoring
 /// [pubsub]: crate::docs::pubsub
 /// [scripts]: crate::docs::scripts
-/// [sentinel]: crate::docs::sentinel
+/// [sentinel]: crate::docs::errors#failover-through-sentinel
 /// [time]: crate::docs::time
 /// [transactions]: crate::docs::transactions
 /// [`crates/concord-server/docs/recipes.md`]: # "A file of the repository"
@@ -18,10 +17,6 @@ pub mod blocking {}
 #[doc = include_str!("../docs/compatibility.md")]
 pub mod compatibility {}
 
-#[doc = include_str!("../docs/costs.md")]
-pub mod costs {}
-
-/// [shared]: replica::comparison
 /// [`crates/service/docs/divergence.md`]: # "A file of the repository"
 ///
 #[doc = include_str!("../docs/divergence.md")]
@@ -31,9 +26,6 @@ pub mod divergence {}
 ///
 #[doc = include_str!("../docs/errors.md")]
 pub mod errors {}
-
-#[doc = include_str!("../docs/events.md")]
-pub mod events {}
 
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
@@ -53,15 +45,11 @@ pub mod monitoring {}
 #[doc = include_str!("../docs/pubsub.md")]
 pub mod pubsub {}
 
-/// [costs]: crate::docs::costs
 /// [transactions]: crate::docs::transactions
 /// [growth]: crate::docs::memory#growth-of-one-command
 ///
 #[doc = include_str!("../docs/scripts.md")]
 pub mod scripts {}
-
-#[doc = include_str!("../docs/sentinel.md")]
-pub mod sentinel {}
 
 /// [`crates/replica/docs/guide.md`]: # "A file of the repository"
 ///

@@ -26,8 +26,8 @@ pub mod disk {}
 #[doc = include_str!("../docs/divergence.md")]
 pub mod divergence {}
 
-/// [disk-space]: operations#disk-space
 /// [divergence]: divergence
+/// [log]: # "crates/runtime/docs/running.md in the repository"
 ///
 #[doc = include_str!("../docs/monitoring.md")]
 pub mod monitoring {}
@@ -48,6 +48,7 @@ pub mod operations {}
 pub mod testing {}
 
 /// [changelog]: # "crates/CHANGELOG.md in the repository"
+/// [divergence]: divergence
 ///
 #[doc = include_str!("../docs/upgrades.md")]
 pub mod upgrades {}
