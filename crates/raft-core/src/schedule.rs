@@ -111,7 +111,7 @@ impl SnapshotSchedule {
     /// Raft does not deliver those entries again. Without this call, the schedule assumes that none
     /// of them is compacted, so a restart can cause a needless snapshot. None is due before the next
     /// committed entry. The
-    /// [guide](crate::docs::storage#persistent-state-machines) has an example.
+    /// [guide](crate::docs::storage#persistent-state-machines) lists the other duties.
     pub fn count_recovered<T: Command>(&mut self, raft: &Raft<T>) {
         let applied = raft.config().last_applied;
         let compacted = raft.snapshot().map_or(Index(0), |it| it.position.index);
