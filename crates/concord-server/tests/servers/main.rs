@@ -12,6 +12,7 @@ mod containers;
 mod divergence;
 #[cfg(unix)]
 mod earlier_release;
+mod go_redis;
 mod guides;
 mod handover;
 mod harness;
