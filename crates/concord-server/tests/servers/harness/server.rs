@@ -65,7 +65,20 @@ impl From<Process> for Server {
     }
 }
 
+/// Sends a signal. After `-STOP`, waits until no thread runs: they stop some time after `kill` ends.
 pub(crate) fn signal(signal: &str, process: &str) {
     let sent = Command::new("kill").args([signal, process]).status();
     assert!(sent.expect("`kill` runs").success());
+    if signal == "-STOP" {
+        wait_for("the pause", || (!has_running_thread(process)).then_some(()));
+    }
+}
+
+/// Always `false` on a system without `/proc`.
+fn has_running_thread(process: &str) -> bool {
+    let threads =
+        std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let mut reports =
+        threads.filter_map(|it| std::fs::read_to_string(it.path().join("status")).ok());
+    reports.any(|report| ["R", "S", "D"].iter().any(|it| report.contains(&format!("State:\t{it}"))))
 }
