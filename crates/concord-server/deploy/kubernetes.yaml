@@ -129,9 +129,8 @@ spec:
             failureThreshold: 12
           resources:
             # CONCORD_MEMORY_MAX limits only the keys. Four times as much covers a leader with two slow followers.
-            # The replies for stalled followers can take another 512 MiB.
-            requests: { cpu: 500m, memory: 1536Mi }
-            limits: { memory: 1536Mi }
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 1Gi }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

@@ -133,3 +133,17 @@ pub enum PeerState {
         held: Index,
     },
 }
+
+/// How far a follower is behind its leader, as returned by
+/// [`Raft::distance_of`](crate::Raft::distance_of).
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Distance {
+    /// It receives new entries soon.
+    Near,
+    /// It receives new entries soon, but [reports a backlog](crate::Raft::report_backlog).
+    Applying,
+    /// It lacks much of the log, or needs a snapshot.
+    Far,
+    /// The leader has yet to learn where its log ends, or how fast its link is.
+    Unknown,
+}

@@ -201,14 +201,7 @@ impl Server {
             own if own == config.node.id() => runtime.advertise(peer.peer()),
             id => runtime.peer_by_name(id, peer.peer()),
         });
-        let runtime = Runtime::start_with_responses(
-            runtime.rewrite_lost_log(),
-            &config.node.clone().fetching_parts(),
-            writer,
-            crate::Message::is_bulk,
-            crate::Message::is_response,
-            crate::Message::substitute,
-        )?;
+        let runtime = Runtime::start(runtime, &config.node, writer)?;
         let runtime = Arc::new(runtime);
 
         let event_loop = SocketLoop::new(

@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use raft_core::Raft;
 use transport::{Describe, FinalEvent, RequestId, Summary};
 
-use crate::message::{Answer, Attempt, Forward, ForwardNotice, Purpose, Wire};
+use crate::message::{Answer, Attempt, Forward, ForwardNotice, Purpose, Tagged, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
 impl<M, W> Describe for Replica<M, W>
@@ -17,12 +17,14 @@ where
 {
     fn message(message: &W) -> String {
         match message.clone().receive() {
-            Message::Raft(message) => Raft::message(&message),
+            Message::Raft(message) | Message::Tagged(Tagged { message, .. }) => {
+                Raft::message(&message)
+            }
             Message::Forward(Forward { purpose, ask, .. }) => match purpose {
                 Purpose::Request(attempt) => format!("Forward {} {ask:?}", attempt_id(attempt)),
                 Purpose::Note => format!("Note {ask:?}"),
             },
-            Message::Answer(Answer { attempt, outcome, .. }) => {
+            Message::Answer(Answer { attempt, outcome }) => {
                 format!("ForwardReply {} {outcome:?}", attempt_id(attempt))
             }
             Message::Notice(ForwardNotice { attempt, kind }) => {
@@ -32,10 +34,7 @@ where
     }
 
     fn message_pattern(message: &W) -> Option<String> {
-        match message.clone().receive() {
-            Message::Raft(message) => Raft::message_pattern(&message),
-            _ => None,
-        }
+        message.clone().receive().raft().and_then(Raft::message_pattern)
     }
 
     fn request(Request { id, ask }: &Request<M::Request>) -> String {

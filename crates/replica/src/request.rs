@@ -55,8 +55,7 @@ pub enum Event<Q, R> {
         /// The request.
         id: RequestId,
     },
-    /// The request may have been executed, or may still be. This includes a forwarded write whose
-    /// reply is too long for a link.
+    /// The request may have been executed, or may still be.
     Unknown {
         /// The request.
         id: RequestId,
@@ -136,4 +135,7 @@ pub enum Refusal {
     /// Too many voters of the new membership are down or behind, so nothing could commit.
     #[error("too few voters of the new membership are running and have caught up")]
     NoLiveQuorum,
+    /// The request was open when this node was found to have [diverged](crate::comparison).
+    #[error("the state of this node has diverged")]
+    Diverged,
 }

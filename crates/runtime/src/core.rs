@@ -9,7 +9,6 @@ use transport::codec::{Bincode, Codec};
 use transport::environment::{ClusterVersions, EffectOf, Gate, Management, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
-use crate::links::Classifier;
 use crate::log::{Frames, Writer};
 use crate::loopback::Loopback;
 use crate::notice::Notifier;
@@ -36,7 +35,6 @@ pub(crate) struct Core<P: Process, H> {
     has_intact_log: bool,
     rewrite: Option<PendingRewrite>,
     pub(crate) monitor: Monitor,
-    classifier: Classifier<P::Message>,
     pub(crate) outputs: Outputs<H>,
 }
 
@@ -74,7 +72,6 @@ where
         process: P,
         newest: Token,
         seed: u64,
-        classifier: Classifier<P::Message>,
         monitor: Monitor,
         outputs: Outputs<H>,
     ) -> Self {
@@ -89,7 +86,6 @@ where
             has_intact_log: false,
             rewrite: None,
             monitor,
-            classifier,
             outputs,
         }
     }
@@ -153,7 +149,7 @@ where
         }
         for effect in self.effects.drain() {
             if let Some(effect) = self.gate.pass(effect)? {
-                self.outputs.execute::<P>(effect, &self.classifier)?;
+                self.outputs.execute::<P>(effect)?;
             }
         }
         Ok(())
@@ -203,7 +199,7 @@ where
         self.rewrite.take_if(|rewrite| rewrite.last <= token);
         self.outputs.sockets.lock().durable(token);
         for effect in self.gate.durable(token) {
-            self.outputs.execute::<P>(effect, &self.classifier)?;
+            self.outputs.execute::<P>(effect)?;
         }
         self.step(Input::Durable(token))
     }
@@ -238,11 +234,7 @@ where
 }
 
 impl<H> Outputs<H> {
-    fn execute<P>(
-        &mut self,
-        effect: EffectOf<P>,
-        classifier: &Classifier<P::Message>,
-    ) -> Result<(), Error>
+    fn execute<P>(&mut self, effect: EffectOf<P>) -> Result<(), Error>
     where
         P: Process,
         P::Message: Serialize,
@@ -255,7 +247,7 @@ impl<H> Outputs<H> {
                 let sent = if to == self.loopback.node {
                     self.loopback.push(&message)
                 } else {
-                    self.sockets.lock().send(to, &message, classifier)
+                    self.sockets.lock().send(to, &message, P::is_bulk(&message))
                 };
                 if let Err(error) = sent {
                     let reason = error.to_string();

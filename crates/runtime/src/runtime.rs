@@ -17,7 +17,6 @@ use crate::data_directory::DataDirectory;
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
-use crate::links::Classifier;
 use crate::links::Directory;
 use crate::log::{Frames, Log, Owner, Progress, VerifiedLog, Writer};
 use crate::loopback::Loopback;
@@ -101,57 +100,9 @@ where
     /// The configuration is invalid, the data directory is in use or belongs to another node, the
     /// log is corrupt, or the process cannot recover from it.
     pub fn start<H: Handler<P::Event>>(
-        config: Config,
-        protocol: &P::Config,
-        handler: H,
-    ) -> Result<Self, Error> {
-        Self::start_with_bulk(config, protocol, handler, |_| false)
-    }
-
-    /// Like [`start`](Self::start), with a lower priority for the messages for which `is_bulk` is
-    /// true, such as snapshot chunks. Other messages to the same peer overtake them, and each class
-    /// keeps its order. So a heartbeat waits for at most one bulk message, and for the socket
-    /// buffers. On a saturated link, each class gets half of the bytes.
-    ///
-    /// ```
-    /// use runtime::transport::Recover;
-    /// use runtime::{Config, Error, Runtime};
-    /// fn start<P>(config: Config, protocol: &P::Config) -> Result<Runtime<P>, Error>
-    /// where
-    ///     P: Recover<Message = Vec<u8>, Record = Vec<u8>, Request = Vec<u8>, Event = Vec<u8>> + Send + 'static,
-    /// {
-    ///     let is_bulk = |message: &Vec<u8>| message.len() > 1 << 16;
-    ///     Runtime::start_with_bulk(config, protocol, |_| {}, is_bulk)
-    /// }
-    /// ```
-    ///
-    /// # Errors
-    ///
-    /// The same as [`start`](Self::start).
-    pub fn start_with_bulk<H: Handler<P::Event>>(
-        config: Config,
-        protocol: &P::Config,
-        handler: H,
-        is_bulk: fn(&P::Message) -> bool,
-    ) -> Result<Self, Error> {
-        Self::start_with_responses(config, protocol, handler, is_bulk, |_| false, |_| None)
-    }
-
-    /// Like [`start_with_bulk`](Self::start_with_bulk), for a protocol with responses that nothing
-    /// repeats, such as `replica::Routed`. When a send queue is full, a message is replaced by its
-    /// `substitute`, if it has one. The messages for which `is_response` is true then use a reserve
-    /// of four times [`Config::link_bytes_max`], which all links share.
-    ///
-    /// # Errors
-    ///
-    /// The same as [`start`](Self::start).
-    pub fn start_with_responses<H: Handler<P::Event>>(
         mut config: Config,
         protocol: &P::Config,
         handler: H,
-        is_bulk: fn(&P::Message) -> bool,
-        is_response: fn(&P::Message) -> bool,
-        substitute: fn(&P::Message) -> Option<P::Message>,
     ) -> Result<Self, Error> {
         config.check()?;
         let data = match &config.bootstrap {
@@ -225,14 +176,7 @@ where
         };
         let event_loop = EventLoop {
             alarm: Arc::clone(&alarm),
-            core: Core::new(
-                process,
-                newest,
-                seed(),
-                Classifier { is_bulk, is_response, substitute },
-                monitor,
-                outputs,
-            ),
+            core: Core::new(process, newest, seed(), monitor, outputs),
             requests: requests_in,
             is_closed: Arc::clone(&is_closed),
             commands: commands_in,
@@ -647,7 +591,7 @@ fn open_sockets<P: Process>(
     let open = || {
         let tls = config.tls.clone();
         let mut sockets = Sockets::open(lifecycle, origin, directory, &config.listener, tls)?;
-        if config.rewrites_log {
+        if P::REWRITES_LOG {
             sockets.rewrite = Rewrite::Idle;
         }
         let alarm = sockets.alarm()?;

@@ -350,7 +350,6 @@ impl Config {
             .advertise(&self.address)
             .access(self.access)
             .origin(origin)
-            .rewrite_lost_log()
             .step_limit(self.step_limit)
             // Reserve slots for the leadership transfer and the baseline at shutdown.
             .requests_max(self.limits.requests_max + WATCH_READS_MAX + 2);

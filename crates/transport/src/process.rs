@@ -127,6 +127,10 @@ pub trait Process: Sized {
     /// [`Managed`](crate::environment::Managed). A wrapper forwards it.
     const MANAGEMENT: Option<Management<Self>> = None;
 
+    /// Whether the process serves [`Context::take_rewrite_request`], so that a running node survives
+    /// the loss of a log file. A wrapper forwards it only if it stores no state of its own.
+    const REWRITES_LOG: bool = false;
+
     /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>);
 
@@ -167,6 +171,14 @@ pub trait Process: Sized {
     /// own heap data. A wrapper forwards the call, and adds its envelope.
     fn message_weight_bytes(message: &Self::Message) -> Option<usize> {
         (!core::mem::needs_drop::<Self::Message>()).then_some(size_of_val(message))
+    }
+
+    /// Whether a message has the lower priority, as a snapshot chunk should. An environment with
+    /// send queues lets other messages to the same peer overtake it, so that a heartbeat waits for at
+    /// most one such message. A wrapper forwards the call, unless it needs FIFO links.
+    fn is_bulk(message: &Self::Message) -> bool {
+        let _ = message;
+        false
     }
 
     /// Completes the outstanding requests. This is the last call before a node exits, whether it

@@ -51,7 +51,7 @@ pub(super) fn begin(mut client: Client, router: &Router<'_>) -> io::Result<Clien
 /// `false` if it stops making progress.
 fn catch_up(node: &mut Client) -> io::Result<bool> {
     let number = |text: &str| text.parse::<u64>().map_err(Error::other);
-    let position = node.request_text(&["CLUSTER", "POSITION"])?;
+    let position = position(node)?;
     let (mut applied, mut since) = (0, Instant::now());
     while since.elapsed() < ELECTION_MAX {
         let now = number(&request_with_retries(node, &["CLUSTER", "SNAPSHOT", &position])?)?;
@@ -64,6 +64,19 @@ fn catch_up(node: &mut Client) -> io::Result<bool> {
         std::thread::sleep(PAUSE);
     }
     Ok(false)
+}
+
+/// Reads the index of the last acknowledged write. A node that is behind rejects that, so the request
+/// is repeated while the node advances.
+fn position(node: &mut Client) -> io::Result<String> {
+    let applied = |node: &mut Client| info(node).map(|mut it| it.remove("raft_applied_index"));
+    loop {
+        let before = applied(node)?;
+        match node.request_text(&["CLUSTER", "POSITION"]) {
+            Err(error) if error.to_string().contains("TRYAGAIN") && applied(node)? != before => {}
+            result => return result,
+        }
+    }
 }
 
 /// Takes the snapshot on the leader. This is the fallback if the queried node lags or has diverged.

@@ -109,6 +109,13 @@ impl<T> Raft<T> {
     pub const fn has_buffered_proposals(&self) -> bool {
         !self.waiting.buffer.is_empty()
     }
+
+    /// This leader's open proposals whose entries follow `index`, in log order.
+    pub fn proposals_after(&self, index: Index) -> impl Iterator<Item = (RequestId, Position)> {
+        let proposals = &self.waiting.proposals;
+        let later = proposals.range(proposals.partition_point(|it| it.index <= index)..);
+        later.map(|&Proposal { id, index, term }| (id, Position { term, index }))
+    }
 }
 
 impl<T: Command> Raft<T> {

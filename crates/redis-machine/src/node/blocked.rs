@@ -8,7 +8,6 @@
 //! |---|---|---|
 //! | | the request arrives | *trying* |
 //! | trying | the attempt takes elements, or fails | ended with that reply |
-//! | trying | the leader announces a long reply | *trying*, until its parts are fetched |
 //! | trying | it finds nothing | *waiting*; *trying* if it got a turn meanwhile; ended if it has timed out |
 //! | waiting | it gets a turn, or the node loads a snapshot | *trying* |
 //! | waiting | a scan finds that its element has been available for a whole turn | *trying* |
@@ -39,7 +38,6 @@ use raft_core::Index;
 use redis_commands::internal::{Client, LocalNode, READ_FROM, TURN_MS};
 use transport::{Bytes, RequestId, Time};
 
-use super::long_replies::LongReply;
 use super::{Event, Refusal, Request};
 use crate::{Calls, CallsBuilder, Machine, Replies};
 use returns::{Popped, Returns};
@@ -84,9 +82,6 @@ struct Wait {
     command: Calls,
     timeout: Option<Time>,
     state: State,
-    /// The long reply to the attempt, while it is fetched. The server cannot do that, because the
-    /// elements must be returned if the client has left.
-    long_reply: Option<Box<LongReply>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -111,8 +106,7 @@ impl Blocked {
 
         self.last += 1;
         let state = State::Waiting { offered: None };
-        self.waits
-            .insert(self.last, Wait { id: Some(id), command, timeout, state, long_reply: None });
+        self.waits.insert(self.last, Wait { id: Some(id), command, timeout, state });
         self.numbers.insert(id, self.last);
         self.timeouts.extend(timeout.map(|timeout| (timeout, self.last)));
         self.attempt(self.last, true, now);
@@ -219,10 +213,6 @@ impl Blocked {
             return self.returns.on_response(number, &response, now);
         };
         let State::Trying { is_first, has_turn, is_over } = wait.state else { return };
-        let response = match wait.assemble(response) {
-            Assembled::Whole(response) => response,
-            Assembled::Lacks(part) => return self.submit(number, part),
-        };
         wait.state = State::Waiting { offered: None };
 
         let replies = match response {
@@ -377,40 +367,7 @@ impl Blocked {
     }
 }
 
-/// The response to an attempt, as far as it has arrived.
-enum Assembled {
-    Whole(Event),
-    /// The request for its next part.
-    Lacks(Calls),
-}
-
 impl Wait {
-    /// Adds a response to the long reply that it announces or continues, if any.
-    fn assemble(&mut self, response: Event) -> Assembled {
-        let replies = if let Event::Done { replies, .. } = &response { &**replies } else { &[] };
-        let (long, has_advanced) = match self.long_reply.take() {
-            Some(mut long) => {
-                let has_advanced = long.add(replies);
-                (long, has_advanced)
-            }
-            None => match LongReply::announced(replies) {
-                Some(long) => (Box::new(long), true),
-                None => return Assembled::Whole(response),
-            },
-        };
-
-        let replies = if long.is_complete() {
-            long.bytes().into()
-        } else if has_advanced {
-            let part = long.next_request();
-            self.long_reply = Some(long);
-            return Assembled::Lacks(part);
-        } else {
-            format!("-{}\r\n", long.error()).as_str().into()
-        };
-        Assembled::Whole(Event::Done { id: RequestId(OWN_IDS), replies })
-    }
-
     /// Replaces each `$` with the ID of the stream's last entry.
     fn read_from(&mut self, ids: &[u8]) {
         let mut call = self.command.iter().next().unwrap_or_default();

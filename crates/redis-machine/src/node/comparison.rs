@@ -10,6 +10,7 @@
 //! | input | handling at a diverged node, in addition to the fencing of Raft |
 //! |---|---|
 //! | a client's command, blocked or new | rejected; administrative commands pass |
+//! | a write in flight at the verdict | unknown |
 //! | a forwarded request | waits for the next leader (`service`) |
 //! | messages for subscribers | dropped |
 //!
@@ -199,7 +200,7 @@ impl Node {
 /// Whether a request neither reads nor changes keys.
 fn bypasses_fence(calls: &Calls) -> bool {
     let name = calls.first_name();
-    admin::is_admin_command(calls) || matches!(name, Some(b"UNBLOCK" | b"ABANDON" | b"PART"))
+    admin::is_admin_command(calls) || matches!(name, Some(b"UNBLOCK" | b"ABANDON"))
 }
 
 fn encode_note(rows: &[Comparison]) -> Calls {

@@ -36,8 +36,6 @@ pub(super) struct Options {
     pub(super) reports_messages: bool,
     pub(super) layout: Layout,
     pub(super) comparison_interval: Option<Duration>,
-    /// Whether the peers are servers, which fetch a long reply in parts.
-    pub(super) peers_fetch_parts: bool,
 }
 
 impl Options {
@@ -45,7 +43,6 @@ impl Options {
         reports_messages: false,
         layout: Layout::STANDARD,
         comparison_interval: Some(Duration::from_secs(60)),
-        peers_fetch_parts: false,
     };
 }
 
@@ -97,12 +94,6 @@ impl NodeConfig {
     #[must_use]
     pub fn window_bytes(self, bytes: usize) -> Self {
         Self(self.0.window_bytes(bytes), self.1, self.2, self.3)
-    }
-
-    #[cfg(feature = "server")]
-    pub(crate) const fn fetching_parts(mut self) -> Self {
-        self.2.peers_fetch_parts = true;
-        self
     }
 
     #[cfg(feature = "server")]

@@ -3,7 +3,6 @@
 //! `sockets` drives it in a server, and `memory` in a simulation.
 
 mod blocked;
-mod long_replies;
 pub(super) mod memory;
 mod relay;
 mod reports;
@@ -33,7 +32,6 @@ use super::retries;
 use super::shared::Shared;
 use super::socket::Socket;
 use crate::{Calls, Event, Request};
-use long_replies::PartialReplies;
 use relay::Relays;
 use reserve::Reserve;
 use shutdown::Phase;
@@ -60,7 +58,6 @@ struct EventLoop {
     stalls_due: Option<Instant>,
     phase: Phase,
     startup_queue: StartupQueue,
-    parts: PartialReplies,
     relays: Relays,
     reserve: Reserve,
     /// When to close the connections that wait for the cluster, unless a leader is known by then.
@@ -92,7 +89,6 @@ impl EventLoop {
             stalls_due: None,
             phase: Phase::Serving,
             startup_queue: StartupQueue::new(),
-            parts: PartialReplies::default(),
             relays: Relays::default(),
             reserve: Reserve::default(),
             cut_off_at: None,

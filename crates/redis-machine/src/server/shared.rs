@@ -170,12 +170,6 @@ impl Shared {
         self.members().into_iter().find(|member| Some(member.id) == self.leader)
     }
 
-    /// The suffix of an error that refers a client to the leader.
-    pub(super) fn leader_address(&self) -> String {
-        self.leader_member()
-            .map_or(String::new(), |leader| format!(" at {}", self.display_address(&leader)))
-    }
-
     /// Counts a rejected connection. Warns at most once a minute, so that a connection storm does
     /// not flood the log.
     pub(super) fn record_rejected_client(&mut self) {

@@ -146,7 +146,8 @@ impl Harness {
         let mut harness = Self::new(3);
         harness.tamper(THREE, "9000");
         assert_eq!(harness.execute(ONE, &["FAILOVER", "3"]), "+OK\r\n");
-        assert_eq!(harness.execute(ONE, &["GET", "balance"]), "$4\r\n9000\r\n");
+        assert_eq!(harness.execute(THREE, &["GET", "balance"]), "$4\r\n9000\r\n");
+        assert_eq!(harness.execute(ONE, &["GET", "balance"]), CORRECT_BALANCE);
         harness
     }
 }

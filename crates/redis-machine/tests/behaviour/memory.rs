@@ -166,6 +166,26 @@ fn default_limit_is_that_of_leader() {
 }
 
 #[test]
+fn any_node_reports_limit_of_leader() {
+    let config = |id: NodeId| {
+        let raft = raft_core::Config::new(id, IDS).unwrap();
+        NodeConfig::new(raft).memory_max(1_000 * id.0 as usize)
+    };
+    let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+    for id in IDS {
+        execute(&mut cluster, &["FAILOVER", &id.0.to_string()]);
+        cluster.run(Duration::from_secs(2)).unwrap();
+
+        // The first request records the limit, and the second is a read.
+        for _ in 0..2 {
+            let report = execute(&mut cluster, &["SETTINGS"]);
+            assert!(report.starts_with(&format!("+maxmemory={}000 ", id.0)), "{report}");
+        }
+    }
+}
+
+#[test]
 fn option_and_config_set_override_default_limit() {
     let value = "x".repeat(1_000);
     let set = ["SET", "k", &value];

@@ -3,20 +3,23 @@
 //! Bincode identifies a variant by its position, and messages can be stored. So only append
 //! variants, and never change a field.
 
+use alloc::vec::Vec;
+
 use raft_core::Command;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{Answer, Attempt, Forward, ForwardNotice, Message, Purpose};
+use super::{Answer, Attempt, Forward, ForwardNotice, Message, Purpose, Tag, Tagged};
 
 /// A message, whose parts are borrowed for encoding, and owned after decoding.
 #[derive(Deserialize, Serialize)]
 #[serde(rename = "Message")]
-enum Encoded<M, Q, A> {
+enum Encoded<M, Q, A, T> {
     Raft(M),
     Forward(Request<Q>),
     Answer(A),
     Note(Q),
     Notice(ForwardNotice),
+    Tagged(M, T),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -37,6 +40,7 @@ impl<C: Serialize, Q: Serialize, R: Serialize> Serialize for Message<C, Q, R> {
             },
             Self::Answer(answer) => Encoded::Answer(answer),
             Self::Notice(notice) => Encoded::Notice(*notice),
+            Self::Tagged(Tagged { message, tags }) => Encoded::Tagged(message, tags),
         };
         encoded.serialize(serializer)
     }
@@ -50,7 +54,8 @@ where
 {
     #[inline]
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let encoded = Encoded::<raft_core::Message<C>, Q, Answer<R>>::deserialize(deserializer)?;
+        let encoded =
+            Encoded::<raft_core::Message<C>, Q, Answer<R>, Vec<Tag>>::deserialize(deserializer)?;
         Ok(match encoded {
             Encoded::Raft(message) => Self::Raft(message),
             Encoded::Forward(Request { attempt, ask }) => {
@@ -59,6 +64,7 @@ where
             Encoded::Answer(answer) => Self::Answer(answer),
             Encoded::Note(content) => Self::Forward(Forward::note(content)),
             Encoded::Notice(notice) => Self::Notice(notice),
+            Encoded::Tagged(message, tags) => Self::Tagged(Tagged { message, tags }),
         })
     }
 }

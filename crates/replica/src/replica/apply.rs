@@ -21,13 +21,16 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::{Batch, Event, Index, Outcome, Position, Refusal, Request, Term};
-use transport::{Context, Process, Token};
+use raft_core::{Batch, Event, Index, Message, Outcome, Position, Refusal, Request, Term};
+use transport::{Context, Time, Token};
 
 use super::{LogGuard, Replica, ReplicaProcess};
 use crate::Machine;
-use crate::message::Wire;
+use crate::message::{Resolution, Wire};
 use crate::unhashed::Unhashed;
+
+/// The largest append that a leader may repeat to a follower that does not respond.
+const SHORT_APPEND_BYTES_MAX: usize = 64 << 10;
 
 /// The machine's progress through the log. `C` is its command, and `R` its reply.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -44,6 +47,8 @@ pub(super) struct Applier<C, R> {
     results: Vec<Applied<R>>,
     /// The last log index at startup. The environment is told that entries up to it are replayed.
     recovered_to: Unhashed<Index>,
+    /// When this node last advanced. It is `None` until the next step, because this one may be long.
+    advanced_at: Unhashed<Option<Time>>,
 }
 
 /// An event in the backlog.
@@ -78,7 +83,19 @@ impl<C, R> Applier<C, R> {
             backlog: VecDeque::new(),
             results: Vec::new(),
             recovered_to: Unhashed::new(recovered_to),
+            advanced_at: Unhashed::new(None),
         }
+    }
+
+    /// Records that this node advances in this step.
+    pub(super) fn note_advance(&mut self) {
+        *self.advanced_at = None;
+    }
+
+    /// Records that a step begins.
+    #[inline]
+    pub(super) fn begin_step(&mut self, now: Time) {
+        self.advanced_at.get_or_insert(now);
     }
 
     /// Records that a snapshot up to the entry `index` has replaced the state.
@@ -115,6 +132,38 @@ impl<C, R> Applier<C, R> {
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Whether the machine has a complete state that contains the entry `index`.
+    #[inline]
+    pub(crate) fn has_applied(&self, index: Index) -> bool {
+        index <= self.applier.reached && !self.is_loading_snapshot()
+    }
+
+    /// The last applied entry. Its term is 0 if the log does not have it, which commits nothing.
+    pub(crate) fn applied_position(&self) -> Position {
+        let index = self.applier.reached;
+        Position { term: self.raft.log().term_at(index).unwrap_or_default(), index }
+    }
+
+    /// Whether the machine has applied an entry of the current term.
+    pub(crate) fn has_reached_term(&self) -> bool {
+        self.applier.has_reached_term(self.raft.term())
+    }
+
+    /// Records a long append as an advance. It has occupied the link, even if a snapshot has made its
+    /// entries obsolete.
+    #[inline]
+    pub(crate) fn note_append(&mut self, message: &Message<M::Command>) {
+        if matches!(message, Message::Append { entries, .. } if entries.weight_bytes() > SHORT_APPEND_BYTES_MAX)
+        {
+            self.applier.note_advance();
+        }
+    }
+
+    /// When this node last applied an entry, loaded a part of a snapshot, or received a long append.
+    pub(crate) fn advanced_at(&self, now: Time) -> Time {
+        self.applier.advanced_at.unwrap_or(now)
+    }
+
     /// Handles a Raft event now, or appends it to the backlog.
     #[inline]
     pub(super) fn dispatch_event<P: ReplicaProcess<M>>(
@@ -232,7 +281,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(super) fn apply<P: ReplicaProcess<M>>(
         &mut self,
         batch: Batch<M::Command>,
-        cx: &Context<'_, P>,
+        cx: &mut Context<'_, P>,
     ) {
         debug_assert!(
             batch.last() <= self.raft.commit_index(),
@@ -254,6 +303,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let index = self.apply_commands(&batch, cx);
         self.machine.reached(index);
         self.applier.reached = index;
+        self.applier.note_advance();
         if let Some(storage) = &mut self.storage {
             storage.note_applied(Position { term: batch.term(), index });
         }
@@ -272,17 +322,26 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Applies at least the first entry of a batch, and returns the index of the last one applied.
     #[inline]
-    fn apply_commands<P: Process>(
+    fn apply_commands<P: ReplicaProcess<M>>(
         &mut self,
         batch: &Batch<M::Command>,
-        cx: &Context<'_, P>,
+        cx: &mut Context<'_, P>,
     ) -> Index {
         let mut index = batch.first();
         for command in batch.entries() {
             let is_recovered = index <= self.applier.recovered_to();
             cx.applying(Some(index.0), is_recovered);
 
-            if self.open.needs_replies() {
+            let position = Position { term: batch.term(), index };
+            if W::IS_ROUTED
+                && let Some(ticket) = self.take_request_at(position)
+            {
+                // Without a reply, the leader blocks the request, and proposes it again.
+                if let Some(reply) = self.machine.apply(index, command) {
+                    self.open.note_state_change();
+                    self.finish(ticket, Resolution::Done(reply), Token::NONE, cx);
+                }
+            } else if self.open.needs_replies() {
                 let reply = self.machine.apply(index, command);
                 if reply.is_some() {
                     self.open.note_state_change();

@@ -16,10 +16,12 @@
 //!
 //! # State
 //!
-//! Owns [`Marker`], and changes nothing else.
+//! Owns [`Marker`]. A new verdict also sets `wake_at`.
+
+use core::mem;
 
 use raft_core::{Batch, Index, Position, Raft, Record, Term};
-use transport::{Context, Process, Stored, Token};
+use transport::{Context, Process, Stored, Time, Token};
 
 use super::Replica;
 use crate::Machine;
@@ -58,11 +60,14 @@ pub(super) struct Marker {
     token: Option<Token>,
     /// Whether a record must be written at the end of the step.
     is_due: bool,
+    /// Whether the requests that were open at the verdict have yet to be ended.
+    is_new: bool,
 }
 
 impl Marker {
     /// The node has not diverged, and its log does not say otherwise.
-    pub(super) const NONE: Self = Self { diverged_at: None, token: None, is_due: false };
+    pub(super) const NONE: Self =
+        Self { diverged_at: None, token: None, is_due: false, is_new: false };
 
     /// Processes the next record of the recovered log.
     pub(super) fn recover<C>(&mut self, stored: &Stored<Record<C>>) {
@@ -106,6 +111,12 @@ impl Marker {
         self.is_due = false;
     }
 
+    /// Returns `true` once after the node has diverged.
+    #[inline]
+    pub(super) fn take_new_verdict(&mut self) -> bool {
+        self.is_new && mem::take(&mut self.is_new)
+    }
+
     pub(super) const fn is_due(&self) -> bool {
         self.is_due
     }
@@ -114,11 +125,19 @@ impl Marker {
 impl<M: Machine, W> Replica<M, W> {
     /// Stores [`Comparisons::diverged_at`](crate::comparison::Comparisons::diverged_at) in the
     /// write-ahead log, if it has changed. Call it between the steps of the replica.
+    ///
+    /// After a new divergence, the next step ends the open requests of this node's clients, apart from
+    /// cluster changes and follow-ups. Writes in flight end as unknown. The caller must reject later
+    /// requests.
     pub fn store_divergence<P>(&mut self, diverged_at: Option<Index>, cx: &mut Context<'_, P>)
     where
         P: Process<Record = Record<M::Command>>,
     {
         if self.marker.diverged_at != diverged_at {
+            if self.marker.diverged_at.is_none() {
+                self.marker.is_new = true;
+                self.wake_at = Some(Time::ZERO);
+            }
             self.marker.diverged_at = diverged_at;
             self.marker.write(cx);
         }

@@ -34,13 +34,22 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Calls a method of the Raft node, and executes its effects.
     #[inline]
-    pub(super) fn call_raft<P: ReplicaProcess<M>>(
+    pub(crate) fn call_raft<P: ReplicaProcess<M>>(
         &mut self,
         cx: &mut Context<'_, P>,
         call: impl FnOnce(&mut Raft<M::Command>, &mut Context<'_, Raft<M::Command>>),
     ) {
         let mut effects = mem::take(&mut self.effects);
-        cx.nested_sharing(&mut effects, |cx| call(&mut self.raft, cx));
+        let previous = self.raft.log().last().index;
+        cx.nested_sharing(&mut effects, |cx| {
+            call(&mut self.raft, cx);
+            if W::IS_ROUTED
+                && self.open.may_serve_peers()
+                && previous < self.raft.log().last().index
+            {
+                self.routes.results.tag_proposals(previous, &self.open, &mut self.raft, cx);
+            }
+        });
         self.execute_effects(effects, cx);
     }
 
@@ -56,7 +65,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 // The message still waits for the record `after`. Otherwise a vote could be sent
                 // before it is durable.
                 Effect::Send { to, message, after } => {
-                    if let Some(message) = Wire::send(Message::Raft(message)) {
+                    if let Some(message) = Wire::send(self.attach_tags(message)) {
                         cx.forward(Effect::Send { to, message, after });
                     }
                 }
@@ -69,6 +78,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         self.effects = effects;
         self.end_applying(cx);
+    }
+
+    #[inline(always)]
+    fn attach_tags(&self, message: raft_core::Message<M::Command>) -> MessageOf<M> {
+        if W::IS_ROUTED { self.routes.results.tags.attach(message) } else { Message::Raft(message) }
     }
 
     /// Sends a message once the record `after` is durable, if the message type can carry it.
@@ -98,6 +112,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             RaftEvent::Committed(batch) => self.apply(batch, cx),
             RaftEvent::Restore { position, commands, is_first, is_last } => {
                 self.load(position.index, &commands, is_first, is_last);
+                self.applier.note_advance();
                 self.reset_clock(cx);
             }
             // Only the snapshot schedule needs it, and `dispatch_event` has passed it on.

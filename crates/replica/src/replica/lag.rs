@@ -52,6 +52,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.applier.reached() < self.raft.commit_index()
     }
 
+    /// Whether they are in a snapshot, or in the log that this node had at startup.
+    #[inline]
+    pub(crate) fn is_recovering(&self) -> bool {
+        self.has_unapplied_entries()
+            && (self.applier.reached() < self.applier.recovered_to() || self.is_loading_snapshot())
+    }
+
     /// Times the entries that a step leaves unapplied, and reports them if they take long.
     #[inline]
     pub(super) fn watch_lag<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
@@ -67,7 +74,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let now = cx.now();
         let reached = self.applier.reached();
         let commit = self.raft.commit_index();
-        let is_recovering = reached < self.applier.recovered_to() || self.is_loading_snapshot();
+        let is_recovering = self.is_recovering();
 
         let lag = self.lag.get_or_insert(Lag::new(commit, now));
         if reached >= lag.last {

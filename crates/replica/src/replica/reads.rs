@@ -105,15 +105,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Serves one confirmed read, if it is still open.
-    pub(super) fn serve_read<P: ReplicaProcess<M>>(
+    pub(crate) fn serve_read<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
         if let Some(open) = self.open.get(ticket) {
-            let reply = self.machine.read(&open.ask);
-            self.finish(ticket, Resolution::Done(reply), after, cx);
+            let resolution = match self.position_for(open.origin) {
+                Some(position) => Resolution::Readable(position),
+                None => Resolution::Done(self.machine.read(&open.ask)),
+            };
+            self.finish(ticket, resolution, after, cx);
         }
     }
 }

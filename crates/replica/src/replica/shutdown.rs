@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use transport::{Context, Process};
 
-use super::{Replica, Stage};
+use super::Replica;
 use crate::message::Origin;
 use crate::{Event, EventOf, Machine, Refusal, Request};
 
@@ -30,11 +30,10 @@ impl<M: Machine, W> Replica<M, W> {
             let Origin::Client(id) = open.origin else {
                 continue;
             };
-            let event = match open.stage() {
-                Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) => Event::Unknown { id },
-                Stage::Parked | Stage::Queued | Stage::Read | Stage::Wait => {
-                    Event::Refused { request: Request { id, ask: open.ask }, leader, refusal }
-                }
+            let event = if open.stage().may_be_executed() {
+                Event::Unknown { id }
+            } else {
+                Event::Refused { request: Request { id, ask: open.ask }, leader, refusal }
             };
             cx.emit_early(event.into());
         }

@@ -109,6 +109,20 @@ impl Sent {
         Attempt { term: term.0, incarnation: self.incarnation, number: self.number, ticket }
     }
 
+    pub(super) const fn incarnation(&self) -> u64 {
+        self.incarnation
+    }
+
+    /// The receiver of the latest attempt.
+    pub(super) fn receiver(&self) -> Option<NodeId> {
+        self.target.map(|target| target.leader)
+    }
+
+    /// The number of attempts at that receiver.
+    pub(super) const fn attempts(&self) -> u64 {
+        self.number
+    }
+
     /// Whether this node made an attempt after its last start.
     pub(super) const fn is_of_this_incarnation(&self, attempt: &Attempt) -> bool {
         attempt.incarnation == self.incarnation

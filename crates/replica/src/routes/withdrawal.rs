@@ -1,15 +1,16 @@
-//! Withdrawal of requests that have not started, because their clients have left or the node stops.
+//! Withdrawal of requests: those that have not started if their clients have left or the node stops,
+//! and all if the node has diverged.
 //!
 //! # State
 //!
-//! Owns none. It removes parked and queued requests from `open`.
+//! Owns none. It removes requests from `open`.
 
 use raft_core::Refusal::Stopped;
 use transport::{Context, Process, RequestId, Token};
 
-use crate::message::{MessageOf, Origin, Resolution};
-use crate::replica::Stage;
-use crate::{EventOf, Machine, Refusal, Routed};
+use crate::message::{MessageOf, Origin, Resolution, Wire};
+use crate::replica::{ReplicaProcess, Stage};
+use crate::{EventOf, Machine, Refusal, Replica, Routed};
 
 impl<M: Machine> Routed<M> {
     /// Rejects the selected requests of this node's clients with `raft_core::Refusal::Stopped`, if
@@ -39,6 +40,29 @@ impl<M: Machine> Routed<M> {
                 let resolution = Resolution::Refused(Refusal::Raft(Stopped), self.raft.leader());
                 self.complete(ticket, resolution, Token::NONE, cx);
             }
+        }
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Ends the requests of this node's clients, because their results would come from a state that
+    /// has diverged. Cluster changes and follow-ups continue.
+    #[cold]
+    pub(crate) fn fence_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        for ticket in self.open.tickets() {
+            let Some(open) = self.open.get(ticket).filter(|open| {
+                matches!(open.origin, Origin::Client(_))
+                    && !M::is_follow_up(&open.ask)
+                    && self.machine().cluster_change(&open.ask).is_none()
+            }) else {
+                continue;
+            };
+            let resolution = if open.stage().may_be_executed() && !M::is_read(&open.ask) {
+                Resolution::Unknown
+            } else {
+                Resolution::Refused(Refusal::Diverged, self.raft.leader())
+            };
+            self.complete(ticket, resolution, Token::NONE, cx);
         }
     }
 }

@@ -25,6 +25,8 @@ enum Op {
     Flat(Flat),
     Skipping(Skipping),
     Nested(Option<Box<Self>>),
+    /// The leader replies with this many bytes.
+    Planned(usize),
 }
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -63,7 +65,11 @@ impl Machine for Blob {
     type Reply = Vec<u8>;
 
     fn plan(&self, op: &Op, _: Time, _: &Raft<Op>) -> Plan<Self> {
-        if *op == Op::Read { Plan::Read } else { Plan::Write(op.clone()) }
+        match *op {
+            Op::Read => Plan::Read,
+            Op::Planned(bytes) => Plan::Answer(vec![7; bytes]),
+            _ => Plan::Write(op.clone()),
+        }
     }
     fn apply(&mut self, _: Index, op: &Op) -> Option<Vec<u8>> {
         match op {
@@ -145,16 +151,16 @@ fn warning(node: &Node<Blob>) -> transport::Warning {
 }
 
 #[test]
-fn oversized_reply_ends_write_as_unknown() {
+fn only_planned_reply_must_fit_into_message() {
     let harness = Harness::new();
     let nodes = start(&harness);
     let [leader, follower] = roles(&nodes, &Op::Read);
-    assert!(matches!(follower.call(Op::Grow(MESSAGE_BYTES_MAX)), Event::Unknown { .. }));
-    assert_eq!(warning(leader).kind, "reply-not-sent");
+    for op in [Op::Grow(MESSAGE_BYTES_MAX), Op::Read] {
+        assert!(follower.done(&op) == vec![7; MESSAGE_BYTES_MAX]);
+    }
 
-    // An oversized read still succeeds, because the follower serves it locally.
-    let read = follower.call(Op::Read).outcome();
-    assert!(read == Some(transport::RequestOutcome::Done(vec![7; MESSAGE_BYTES_MAX])));
+    assert!(matches!(follower.call(Op::Planned(MESSAGE_BYTES_MAX)), Event::Unknown { .. }));
+    assert_eq!(warning(leader).kind, "reply-not-sent");
 }
 
 #[test]

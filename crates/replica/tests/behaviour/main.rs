@@ -18,6 +18,7 @@ mod overload;
 mod pauses;
 mod queue;
 mod requests;
+mod results;
 mod routing;
 mod served;
 mod shutdown;

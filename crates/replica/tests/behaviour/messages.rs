@@ -1,4 +1,4 @@
-//! Messages: their bytes, their descriptions, and how a link treats them.
+//! Messages: their bytes and their descriptions.
 
 use std::time::Duration;
 
@@ -34,11 +34,21 @@ fn start_cluster() -> Cluster<Routed<Queue>> {
 /// Peers and stored snapshots have these bytes. Never change them.
 #[test]
 fn messages_keep_their_format() {
-    assert_variants::<MessageOf<Queue>>("Raft Forward Answer Note Notice");
+    assert_variants::<MessageOf<Queue>>("Raft Forward Answer Note Notice Tagged");
 
-    let messages: [(&[u8], &str); 5] = [
+    let messages: [(&[u8], &str); 9] = [
         (&[1, 5, 6, 7, 8, 0, 9], "Forward #7@5 (incarnation 6, ticket 8) Push(9)"),
         (&[2, 5, 6, 7, 8, 0, 9], "ForwardReply #7@5 (incarnation 6, ticket 8) Done(9)"),
+        (
+            &[2, 5, 6, 7, 8, 6, 5, 9],
+            "ForwardReply #7@5 (incarnation 6, ticket 8) Committed(Position { term: Term(5), index: Index(9) })",
+        ),
+        (
+            &[2, 5, 6, 7, 8, 7, 5, 9],
+            "ForwardReply #7@5 (incarnation 6, ticket 8) Readable(Position { term: Term(5), index: Index(9) })",
+        ),
+        (&[2, 5, 6, 7, 8, 4], "ForwardReply #7@5 (incarnation 6, ticket 8) Behind"),
+        (&[5, 13, 5, 1, 5, 9, 2, 6, 8], "Keepalive term=5"),
         (&[3, 0, 9], "Note Push(9)"),
         (&[4, 5, 6, 7, 8, 0], "ForwardNotice #7@5 (incarnation 6, ticket 8) Blocked"),
         (&[4, 5, 6, 7, 8, 1], "ForwardNotice #7@5 (incarnation 6, ticket 8) Progress"),
@@ -48,17 +58,6 @@ fn messages_keep_their_format() {
         assert_eq!(Routed::<Queue>::message(&message), description);
         assert_eq!(encode(&message), bytes);
     }
-}
-
-#[test]
-fn notes_and_notices_are_classified() {
-    let classify = |message: Message<u64, Vec<u8>, u64>| {
-        (message.is_bulk(), message.is_response(), message.substitute())
-    };
-    let note = |bytes| Message::Forward(Forward::note(vec![0; bytes]));
-    assert_eq!(classify(note(100)), (false, false, None));
-    assert_eq!(classify(note(100_000)), (true, false, None));
-    assert_eq!(classify(Bincode.decode(&[4, 5, 6, 7, 8, 0]).unwrap()), (false, true, None));
 }
 
 #[test]

@@ -135,9 +135,9 @@ fn follower_reads_are_not_forwarded() {
             let raft = config(id).raft().clone();
             Config::new(if is_local { raft.follower_reads() } else { raft }, Queue::default())
         });
-        cluster.request(follower, request(1, Op::Push(7))).unwrap();
+        cluster.request(leader, request(1, Op::Push(7))).unwrap();
         cluster.settle().unwrap();
-        assert_eq!(final_event(&cluster, follower, 1), Some(&done(1, 1)));
+        assert_eq!(final_event(&cluster, leader, 1), Some(&done(1, 1)));
         assert!(
             cluster.process(follower).unwrap().machine().numbers().is_empty(),
             "not applied yet"

@@ -9,10 +9,6 @@
 //! |---|---|
 //! | bulk | the queue is half full; for a frame of up to 64 KiB, full |
 //! | ordinary | the queue is full. Bulk frames count as half of it at most |
-//! | a response, of either priority | the above holds, it has no substitute, and the *reserve* is used up |
-//!
-//! Nothing repeats a response, and its size is known only after its request was executed. So all
-//! links of a node share a reserve of [`RESERVE_QUEUES`] queues for a burst of responses.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -24,8 +20,6 @@ const HEADER_BYTES: usize = Framing::<Bincode>::HEADER_BYTES;
 const OVERTAKE_BYTES_MAX: usize = 4 << 20;
 /// The largest bulk frame that may use the whole queue: 64 KiB, and the headers around it.
 const SHORT_BYTES_MAX: usize = 65 << 10;
-/// The size of the reserve, in queues.
-const RESERVE_QUEUES: usize = 4;
 /// How much memory an empty queue keeps.
 const RETAINED_BYTES: usize = 1 << 18;
 
@@ -36,26 +30,6 @@ pub(crate) struct Queue {
     bulk: Frames,
     /// The bytes that have overtaken bulk frames, less the bulk bytes sent since.
     overtaken: usize,
-}
-
-/// Tells how a queue treats a message.
-pub(crate) struct Classifier<M> {
-    pub(crate) is_bulk: fn(&M) -> bool,
-    pub(crate) is_response: fn(&M) -> bool,
-    /// The message to send instead, if the queue is full.
-    pub(crate) substitute: fn(&M) -> Option<M>,
-}
-
-impl<M> Classifier<M> {
-    /// Treats every message as ordinary.
-    pub(crate) const PLAIN: Self =
-        Self { is_bulk: |_| false, is_response: |_| false, substitute: |_| None };
-}
-
-/// Whether these queues, each limited to `bytes_max`, have left a part of their reserve.
-pub(crate) fn has_reserve<'a>(queues: impl Iterator<Item = &'a Queue>, bytes_max: usize) -> bool {
-    let used: usize = queues.map(|queue| queue.len().saturating_sub(bytes_max / 2)).sum();
-    used < bytes_max.saturating_mul(RESERVE_QUEUES)
 }
 
 /// A sequence of frames, of which the first `sent` bytes have been written.
@@ -73,7 +47,7 @@ impl Queue {
         if is_bulk { &mut self.bulk.bytes } else { &mut self.ordinary.bytes }
     }
 
-    /// Whether a frame fits without the reserve. `bytes` measures it, if that is necessary.
+    /// Whether a frame fits. `bytes` measures it, if that is necessary.
     pub(crate) fn has_room(
         &self,
         is_bulk: bool,
@@ -288,16 +262,11 @@ mod tests {
     }
 
     #[test]
-    fn links_share_reserve_and_keep_room_for_heartbeats() {
-        let mut queues = [Queue::default(), Queue::default()];
-        for turn in 0..100 {
-            if has_reserve(queues.iter(), 10_000) {
-                push(&mut queues[turn % 2], true, 0, 1_000);
-            }
+    fn bulk_leaves_room_for_heartbeats() {
+        let mut queue = Queue::default();
+        while queue.has_room(true, || 1_000, 10_000) {
+            push(&mut queue, true, 0, 1_000);
         }
-
-        let total = queues[0].len() + queues[1].len();
-        assert!((50_000..51_100).contains(&total), "{total}");
-        assert!(queues.iter().all(|queue| queue.has_room(false, || 1_000, 10_000)));
+        assert!(queue.has_room(false, || 1_000, 10_000));
     }
 }

@@ -15,6 +15,8 @@ impl Process for Store {
     type Event = ();
     type Record = String;
 
+    const REWRITES_LOG: bool = true;
+
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         (self.0)(input, cx);
     }

@@ -53,6 +53,10 @@ impl Process for Collector {
         cx.emit(number);
     }
 
+    fn is_bulk((_, padding): &(u64, Bytes)) -> bool {
+        padding.len() >= 1 << 20
+    }
+
     fn deadline(&self) -> Option<Time> {
         None
     }
@@ -390,55 +394,15 @@ fn send_buffer_is_bounded_for_stalled_peer() {
     assert!(matches!(&warnings[..], [only] if only.contains("for node 2")), "{warnings:?}");
 }
 
-type Substitute = fn(&(u64, Bytes)) -> Option<(u64, Bytes)>;
-
-/// Sends 20 MB of responses to a peer that does not read, through a queue of 1 MiB. Returns the
-/// bytes that wait, and the number of dropped messages.
-fn respond_to_stalled_peer(substitute: Substitute) -> (u64, u64) {
-    let dir = tempfile::tempdir().unwrap();
-    let peer = listen();
-    let config = node_config(dir.path()).peer(NodeId(2), peer.local_addr().unwrap());
-    let (sender, events) = mpsc::channel();
-    let handler = move |number| sender.send(number).unwrap_or_default();
-    let (config, peers) = (config.link_bytes_max(1 << 20), vec![NodeId(2)]);
-    let runtime: Runtime<Collector> =
-        Runtime::start_with_responses(config, &peers, handler, |_| true, |_| true, substitute)
-            .unwrap();
-    let _stream = accept_handshake(&peer);
-    wait("the link", || runtime.status().unwrap().links[0].down.is_none());
-
-    for number in 0..200 {
-        runtime.request((number, 100_000)).unwrap();
-        assert_eq!(events.recv_timeout(WAIT_MAX), Ok(number));
-    }
-    let status = runtime.status().unwrap();
-    (status.links[0].waiting_bytes as u64, status.dropped)
-}
-
-#[test]
-fn responses_use_bounded_reserve() {
-    // Half of the queue, and four times its size.
-    let (waiting_bytes, _) = respond_to_stalled_peer(|_| None);
-    assert!((4 << 20..5 << 20).contains(&waiting_bytes), "{waiting_bytes}");
-}
-
-#[test]
-fn substitutes_spare_the_reserve() {
-    let (waiting_bytes, dropped) = respond_to_stalled_peer(|it| Some((it.0, Bytes::default())));
-    assert!(waiting_bytes < 1 << 20 && dropped == 0, "{waiting_bytes}, {dropped}");
-}
-
 #[test]
 fn heartbeat_overtakes_large_snapshot() {
     let dir = tempfile::tempdir().unwrap();
     let peer = listen();
     let config = node_config(dir.path()).peer(NodeId(2), peer.local_addr().unwrap());
     let config = config.link_bytes_max(256 << 20).segment_bytes(1 << 20);
-    let is_bulk = |message: &(u64, Bytes)| message.1.len() >= 1 << 20;
     let (sender, events) = mpsc::channel();
     let handler = move |number| sender.send(number).unwrap_or_default();
-    let runtime: Runtime<Collector> =
-        Runtime::start_with_bulk(config, &vec![NodeId(2)], handler, is_bulk).unwrap();
+    let runtime: Runtime<Collector> = Runtime::start(config, &vec![NodeId(2)], handler).unwrap();
 
     let mut stream = accept_handshake(&peer);
     let links = || runtime.status().unwrap().links;

@@ -36,7 +36,7 @@ fn step(input: Input<Store>, cx: &mut Context<'_, Store>) {
 fn waiting_rewrite_admits_bounded_backlog() {
     let directory = tempfile::tempdir().unwrap();
     let config = Config::new("test", NodeId(1), directory.path(), listen());
-    let config = config.unsynced_bytes_max(10_000).rewrite_lost_log();
+    let config = config.unsynced_bytes_max(10_000);
     let (sender, events) = mpsc::channel();
     let node =
         Runtime::<Store>::start(config, &(step as Step), move |()| _ = sender.send(())).unwrap();

@@ -6,6 +6,7 @@
 //! | request | at a fenced node, in addition to the fencing of Raft |
 //! |---|---|
 //! | a write, a read or a backup | rejected; membership changes pass |
+//! | a write in flight at the verdict | unknown |
 //! | a forwarded write | waits for the next leader |
 //!
 //! # Invariants

@@ -267,10 +267,11 @@ impl Server {
             let Some(task) = self.tasks.get(&number) else {
                 continue;
             };
-            // A reply that is too long for a link arrives through the log.
-            if let Some(write) = task.call.write()
-                && let Some(outcome) = self.machine().tables().outcome(write)
-            {
+            let write = task.call.write();
+            if write.is_some() && self.comparisons.is_fenced() {
+                self.give_up(number, Reason::Diverged, cx);
+            } else if let Some(outcome) = write.and_then(|it| self.machine().tables().outcome(it)) {
+                // The entry came in a snapshot, or after the attempt had ended.
                 self.finished.push_back((number, Some(outcome.clone()), Token::NONE));
             } else if task.caller.is_some() && task.due(stalled, cx) <= cx.now() {
                 let reason = match task.call {

@@ -7,8 +7,8 @@
 ///
 /// | different type | items to define |
 /// |---|---|
-/// | `Record` | `fit` |
-/// | `Message` | `fit_messages` and `message_weight_bytes`. Listing the first excepts both |
+/// | `Record` | `fit`. Listing it also excepts `REWRITES_LOG` |
+/// | `Message` | `fit_messages`, `message_weight_bytes` and `is_bulk`. Listing the first excepts all three |
 /// | `Request` or `Event` | `shut_down`, and `MANAGEMENT` with [`forward_management!`](crate::forward_management) |
 ///
 /// ```
@@ -44,7 +44,7 @@
 macro_rules! forward_process {
     ($field:tt: $inner:ty $(, except $($own:ident),+)? $(,)?) => {
         $crate::forward_process_item!(
-            [MANAGEMENT fit fit_messages message_weight_bytes shut_down]
+            [MANAGEMENT REWRITES_LOG fit fit_messages message_weight_bytes is_bulk shut_down]
             [$($($own)+)?] $field $inner
         );
     };
@@ -124,6 +124,12 @@ macro_rules! forward_process_item {
         $crate::forward_management!($field: $inner, request: Some, event: Some);
     };
 
+    (REWRITES_LOG [fit $($own:ident)*] $field:tt $inner:ty) => {};
+    (REWRITES_LOG [REWRITES_LOG $($own:ident)*] $field:tt $inner:ty) => {};
+    (REWRITES_LOG [] $field:tt $inner:ty) => {
+        const REWRITES_LOG: bool = <$inner as $crate::Process>::REWRITES_LOG;
+    };
+
     (fit [fit $($own:ident)*] $field:tt $inner:ty) => {};
     (fit [] $field:tt $inner:ty) => {
         fn fit(
@@ -146,6 +152,14 @@ macro_rules! forward_process_item {
     (message_weight_bytes [] $field:tt $inner:ty) => {
         fn message_weight_bytes(message: &Self::Message) -> ::core::option::Option<usize> {
             <$inner as $crate::Process>::message_weight_bytes(message)
+        }
+    };
+
+    (is_bulk [fit_messages $($own:ident)*] $field:tt $inner:ty) => {};
+    (is_bulk [is_bulk $($own:ident)*] $field:tt $inner:ty) => {};
+    (is_bulk [] $field:tt $inner:ty) => {
+        fn is_bulk(message: &Self::Message) -> bool {
+            <$inner as $crate::Process>::is_bulk(message)
         }
     };
 

@@ -5,7 +5,6 @@ use std::time::Instant;
 use redis_commands::internal::first_len;
 use transport::{FinalEvent, NodeId};
 
-use super::long_replies::Response;
 use super::{EventLoop, LEADERLESS_MAX, Phase};
 use crate::node::ANNOUNCEMENT;
 use crate::node::relay::RELAY;
@@ -74,24 +73,7 @@ impl EventLoop {
             Event::Ready { .. } => return None,
         };
 
-        let slot = self.slot_of(id.0);
-        let response = self.parts.on_response(id.0, outcome, slot.is_some(), &self.shared.runtime);
-        let slot = slot?;
-        let outcome = match response {
-            Response::Direct(outcome) => outcome,
-            Response::Incomplete => return None,
-            Response::Reassembled(long) => {
-                self.write_response(slot, long.bytes());
-                return Some(slot);
-            }
-            Response::Unavailable(long) => {
-                // Append the leader's client address, which is not available to its state machine.
-                let text = format!("{}{}", long.error(), self.shared.leader_address());
-                self.end_with(slot, &text);
-                return Some(slot);
-            }
-        };
-
+        let slot = self.slot_of(id.0)?;
         match outcome {
             Ok(replies) => self.write_response(slot, &replies),
             Err(Failure::NoLeader) if self.phase == Phase::Rejecting => {

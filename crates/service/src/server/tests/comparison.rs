@@ -102,6 +102,23 @@ fn fenced_leader_holds_forwarded_writes() {
 }
 
 #[test]
+fn write_in_flight_at_verdict_is_unknown() {
+    let wrong = IDS[1];
+    let mut test = Test::led_by_first(with_one::<Twice<1>>(wrong));
+    test.call(IDS[0], increment(false)).unwrap();
+    test.cluster.run_until(|it| it.running(wrong).unwrap().is_scanning()).unwrap();
+
+    // The request is delayed until its node is fenced.
+    let write = test.begin(wrong, increment(false));
+    let forward = test.cluster.wire.pop_back().unwrap();
+    test.cluster.run_until(|it| it.running(wrong).unwrap().comparisons.is_fenced()).unwrap();
+    test.cluster.wire.push_back(forward);
+
+    assert_eq!(test.finish(write), Err(Error::Unknown(Reason::Diverged)));
+    assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(2));
+}
+
+#[test]
 fn builds_of_different_versions_are_not_compared() {
     let test = Test::compared(with_one::<Twice<2>>(IDS[2]));
     assert_eq!(test.verdicts(IDS[0]), [Agrees, Agrees, Unknown]);

@@ -5,7 +5,6 @@ use std::io::Write;
 
 use testkit::load::table::{self, Act, Excess, Row};
 use testkit::load::{Entry, Hardware, Outcome, Subject, View, Work};
-use testkit::network::SendQueue;
 
 use super::*;
 use crate::application::{Application, InMemory, Reply};
@@ -67,11 +66,6 @@ impl Subject for Counters {
     type Node = Server;
 
     const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-    const SEND_QUEUE: SendQueue<MessageOf<StateMachine>> = SendQueue {
-        is_bulk: replica::Message::is_bulk,
-        is_response: replica::Message::is_response,
-        substitute: replica::Message::substitute,
-    };
 
     fn config(&self, id: NodeId, voters: &[NodeId], election_timeout: Duration) -> Settings {
         let raft = raft_core::Config::new(id, voters.iter().copied()).unwrap();
@@ -182,7 +176,8 @@ fn rejected_second_attempt_is_unknown() {
     test.cluster.advance(18 * SECOND);
     test.cluster.step(leader, Input::Wake).unwrap();
     let responses = test.cluster.take(leader, follower);
-    let timeout = responses.into_iter().rfind(replica::Message::is_response).unwrap();
+    let timeout =
+        responses.into_iter().rfind(|it| matches!(it, replica::Message::Answer(_))).unwrap();
     test.cluster.inject(follower, leader, timeout).unwrap();
 
     test.cluster.partition(&[follower]);
@@ -223,4 +218,10 @@ fn table_of_transfers_under_overload() {
 #[ignore = "takes a minute with optimization"]
 fn table_of_stops_under_overload() {
     table::assert_leader_changes::<Counters>(Act::Stop);
+}
+
+#[test]
+#[ignore = "takes minutes with optimization"]
+fn table_of_slower_followers() {
+    table::assert_slower_follower_loses_nothing::<Counters>();
 }

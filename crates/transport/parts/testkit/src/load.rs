@@ -19,7 +19,7 @@ use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec, FrameError};
 use transport::{NodeId, Process, Recover, RequestId, Time};
 
-use crate::network::{Network, SendQueue, Shape, Sharing};
+use crate::network::{Network, Shape, Sharing};
 use host::{Host, HostConfig, HostRequest};
 
 /// Clients and disks act at this interval.
@@ -35,8 +35,6 @@ pub trait Subject: 'static {
 
     /// The default timeout of a request.
     const REQUEST_TIMEOUT: Duration;
-    /// The priorities of its messages.
-    const SEND_QUEUE: SendQueue<<Self::Node as Process>::Message>;
 
     /// The configuration of one of the `voters`.
     fn config(
@@ -247,7 +245,7 @@ impl<S: Subject> Testbed<S> {
 
         let latency = hardware.round_trip / 2;
         let shape = Shape { latency, ..Shape::new(Sharing::Separate, hardware.mbit_per_second) };
-        let links = Network::on_links(cluster, shape, encoded_bytes).with_send_queue(S::SEND_QUEUE);
+        let links = Network::on_links(cluster, shape, encoded_bytes).with_send_queue();
         let mut testbed = Self {
             subject,
             hardware,

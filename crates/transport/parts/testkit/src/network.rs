@@ -25,7 +25,6 @@ use transport::{NodeId, Recover, Time};
 
 use links::{LinkId, Links};
 pub use links::{Shape, Sharing};
-pub use queue::SendQueue;
 
 /// More consecutive events at one instant mean that a timer never stops firing.
 const SIMULTANEOUS_EVENTS_MAX: u32 = 1_000_000;
@@ -113,8 +112,8 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
 
     /// Gives each link the send queue of `runtime` and a socket buffer, with their default limits.
     #[must_use]
-    pub fn with_send_queue(mut self, send_queue: SendQueue<P::Message>) -> Self {
-        self.links_mut().set_send_queue(send_queue);
+    pub fn with_send_queue(mut self) -> Self {
+        self.links_mut().set_send_queue(P::is_bulk);
         self
     }
 
@@ -155,6 +154,14 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
     pub fn set_rate(&mut self, mbit_per_second: u64) {
         let now = self.now();
         self.links_mut().set_rate(mbit_per_second, now);
+    }
+
+    /// Gives the links to and from one node a rate of their own, from their next messages on.
+    pub fn set_rate_of(&mut self, node: NodeId, mbit_per_second: u64) {
+        for peer in self.nodes().keys().copied().collect::<Vec<_>>() {
+            self.links_mut().set_rate_between(node, peer, mbit_per_second);
+            self.links_mut().set_rate_between(peer, node, mbit_per_second);
+        }
     }
 
     /// Changes how many unsent bytes a socket takes from its [send queue](Self::with_send_queue).

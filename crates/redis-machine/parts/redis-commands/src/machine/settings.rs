@@ -175,11 +175,11 @@ impl Settings {
         out.status(&pairs.chain(default).collect::<Vec<_>>().join(" "));
     }
 
-    /// Appends the reply to `SETTINGS`, with the leader's options for the memory settings that the
+    /// Appends the reply to `SETTINGS`, with the limit in force for the memory settings that the
     /// cluster lacks.
-    pub fn report_with(&self, options: MemoryOptions, replies: &mut Vec<u8>) {
-        let Memory { bytes_max, eviction } = self.memory(options);
-        let bytes_max = self.bytes_max.or(Some(bytes_max as u64));
+    pub fn report_in_force(&self, replies: &mut Vec<u8>) {
+        let Memory { eviction, .. } = self.memory_in_force();
+        let bytes_max = Some(self.limit_in_force_bytes());
         Self { bytes_max, eviction: Some(eviction), ..*self }.report(&mut Replies::new(replies, 2));
     }
 

@@ -129,6 +129,10 @@ impl<P: Process<Record: Serialize>> Process for Host<P> {
         let due = if self.inbox.is_empty() { self.process.deadline()? } else { Time::ZERO };
         Some(due.max(self.busy_until))
     }
+
+    fn is_bulk(message: &P::Message) -> bool {
+        P::is_bulk(message)
+    }
 }
 
 impl<P: Recover<Message: Serialize, Record: Serialize>> Recover for Host<P> {

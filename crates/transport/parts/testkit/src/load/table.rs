@@ -6,10 +6,12 @@
 //! | 50 % after that, or after a burst of ten seconds' work | normal within three timeouts |
 //! | 80 % | a removal and a leadership transfer finish |
 //! | 200 % | a transfer, and a clean stop of the leader, finish with one election |
+//! | 40 % to 200 %, while one follower has a slower link | its clients get results or rejections, and service is normal once its link has drained |
 //!
 //! Service is *normal* when every request succeeds within a second. The first two rows also allow no
-//! election, no dropped message, no unknown outcome and no write without its result. The last row
-//! allows none of these either, apart from its election.
+//! election, no dropped message, no unknown outcome and no write without its result. The fourth row
+//! allows none of these either, apart from its election. In the last, the queue of the slower link may
+//! drop messages.
 
 use std::fmt;
 use std::time::Duration;
@@ -21,6 +23,10 @@ use super::{Entry, Hardware, Load, Outcome, Subject, Testbed, Work};
 const GOODPUT_PERCENT_MIN: u64 = 80;
 const NORMAL_LATENCY_MAX: Duration = Duration::from_secs(1);
 const BURST_SECONDS: u64 = 10;
+/// How long a follower is outpaced, and how long it then has: a full send queue takes 54 s at
+/// 10 Mbit/s.
+const SLOWER_FOLLOWER_LOAD: Duration = Duration::from_secs(15);
+const SLOWER_FOLLOWER_RECOVERY: Duration = Duration::from_secs(90);
 
 /// A cluster, and the requests of its clients.
 #[derive(Clone, Copy, Debug)]
@@ -134,6 +140,27 @@ pub fn assert_leader_changes<S: Subject + Default>(act: Act) {
     assert!(failed.is_empty(), "{failed:#?}");
 }
 
+/// Loads the leader of clusters in which one follower has a slower link, and clients of its own.
+///
+/// # Panics
+///
+/// A row misses a requirement.
+pub fn assert_slower_follower_loses_nothing<S: Subject + Default>() {
+    let mut failed = Vec::new();
+    for (mbit_per_second, slow_mbit_per_second) in [(100, 50), (100, 10), (1_000, 200), (1_000, 50)]
+    {
+        for (bytes, percent) in [(20_000, 80), (100_000, 40), (100_000, 200)] {
+            let row =
+                Row { hardware: Hardware::lan(3, mbit_per_second), bytes, entry: Entry::Leader };
+            if let Err(figures) = row.outpace_follower::<S>(slow_mbit_per_second, percent) {
+                failed
+                    .push(format!("{row}, {percent} %, {slow_mbit_per_second} Mbit/s: {figures}"));
+            }
+        }
+    }
+    assert!(failed.is_empty(), "{failed:#?}");
+}
+
 impl Row {
     /// Runs the excess, and then half of the capacity.
     #[must_use]
@@ -215,6 +242,43 @@ impl Row {
         Err(format!(
             "finished: {has_finished}, {unknown} unknown, {elections} elections, {dropped} dropped, \
              {unreported} unreported"
+        ))
+    }
+
+    /// Runs a load in percent of the capacity, while a follower with a link of this rate pops jobs.
+    ///
+    /// # Errors
+    ///
+    /// The figures, if they miss a requirement.
+    pub fn outpace_follower<S: Subject + Default>(
+        self,
+        mbit_per_second: u64,
+        percent: u64,
+    ) -> Result<(), String> {
+        let mut testbed = Testbed::new(S::default(), self.hardware);
+        let follower = testbed.nodes(Entry::Follower)[0];
+        testbed.links().set_rate_of(follower, mbit_per_second);
+        let work = Work::Write { bytes: 20, reply_bytes: 10_000 };
+        let pops = Load { work, entry: Entry::Follower, per_second: 50 };
+
+        testbed.offer(&[pops], NORMAL_LATENCY_MAX);
+        testbed.offer(&[pops, self.load(percent)], SLOWER_FOLLOWER_LOAD);
+        testbed.offer(&[pops], SLOWER_FOLLOWER_RECOVERY);
+        let calm = testbed.offer(&[pops], NORMAL_LATENCY_MAX);
+        testbed.drain();
+
+        let mut last = testbed.ended.iter().filter(|it| calm.contains(&it.began));
+        let is_normal =
+            last.all(|it| it.outcome == Outcome::Done && it.latency() < NORMAL_LATENCY_MAX);
+        let writes = testbed.view(testbed.nodes(Entry::Leader)[0]).writes;
+        let unreported = writes as i64 - testbed.count(Outcome::Done) as i64;
+        let (unknown, elections) = (testbed.count(Outcome::Unknown), testbed.elections());
+
+        if is_normal && unreported == 0 && [unknown, elections] == [0; 2] {
+            return Ok(());
+        }
+        Err(format!(
+            "normal: {is_normal}, {unknown} unknown, {elections} elections, {unreported} unreported"
         ))
     }
 

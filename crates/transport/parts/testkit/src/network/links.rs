@@ -1,7 +1,7 @@
 //! FIFO links with limited bandwidth.
 //!
 //! A link transmits one message at a time, and queues the others without a limit, so a protocol
-//! that sends too much delays itself. With a [`SendQueue`], it has the priorities and limits of
+//! that sends too much delays itself. With a send queue, it has the priorities and limits of
 //! `runtime` instead, and a socket buffer in which no message overtakes another. Messages only
 //! declare their size.
 
@@ -12,7 +12,7 @@ use std::{fmt, mem};
 use transport::network::Envelope;
 use transport::{NodeId, Time};
 
-use super::queue::{Frame, Queue, SendQueue, has_reserve};
+use super::queue::{Frame, Queue};
 
 /// The unsent bytes that `runtime` allows in a socket's buffer, on Linux.
 const SOCKET_BYTES_MAX: usize = 128 << 10;
@@ -81,7 +81,10 @@ impl fmt::Display for Shape {
 pub(super) struct Links<T> {
     shape: Shape,
     size: Box<dyn Fn(&T) -> usize>,
-    send_queue: Option<SendQueue<T>>,
+    /// Present if the links have send queues.
+    is_bulk: Option<fn(&T) -> bool>,
+    /// The links that have another rate than that of the shape, in Mbit/s.
+    rates: BTreeMap<LinkId, u64>,
     /// The unsent bytes below which a socket takes another message from its send queue.
     pub(super) socket_bytes_max: usize,
     /// The number of messages that a full send queue has dropped.
@@ -155,7 +158,8 @@ impl<T> Links<T> {
         Self {
             shape,
             size: Box::new(size),
-            send_queue: None,
+            is_bulk: None,
+            rates: BTreeMap::new(),
             socket_bytes_max: 0,
             overflows: 0,
             busy: BTreeMap::new(),
@@ -163,9 +167,9 @@ impl<T> Links<T> {
         }
     }
 
-    pub(super) fn set_send_queue(&mut self, send_queue: SendQueue<T>) {
+    pub(super) fn set_send_queue(&mut self, is_bulk: fn(&T) -> bool) {
         assert_eq!(self.shape.sharing, Sharing::Separate, "each peer has its own send queue");
-        self.send_queue = Some(send_queue);
+        self.is_bulk = Some(is_bulk);
         self.socket_bytes_max = SOCKET_BYTES_MAX;
     }
 
@@ -232,33 +236,36 @@ impl<T> Links<T> {
     /// Moves the messages that a socket has taken by now. Their order changes only when another is
     /// queued, so it is enough to do this before.
     fn fill_socket(&mut self, id: LinkId, now: Time) {
+        let Shape { mbit_per_second, .. } = self.shape_of(id);
         if let Some(link) = self.busy.get_mut(&id) {
             let left_ns = link.first_ends.since(now).as_nanos() as u64;
-            let left_bytes = (left_ns * self.shape.mbit_per_second / 8_000) as usize;
+            let left_bytes = (left_ns * mbit_per_second / 8_000) as usize;
             link.waiting.fill_socket(self.socket_bytes_max.saturating_sub(left_bytes));
         }
     }
 
-    /// What the send queue of a link accepts for a frame, if anything, and whether that is bulk.
-    fn admit(&self, id: LinkId, mut frame: Frame<T>) -> Option<(Frame<T>, bool)> {
-        let (Some(send_queue), Some(link)) = (&self.send_queue, self.busy.get(&id)) else {
+    /// Returns a frame if the send queue of its link accepts it, and whether it is bulk.
+    fn admit(&self, id: LinkId, frame: Frame<T>) -> Option<(Frame<T>, bool)> {
+        let (Some(is_bulk), Some(link)) = (self.is_bulk, self.busy.get(&id)) else {
             return Some((frame, false));
         };
-        let Envelope { source, message, .. } = &mut frame.envelope;
-        let is_bulk = (send_queue.is_bulk)(message);
-        if link.waiting.queue.has_room(is_bulk, frame.bytes) {
-            return Some((frame, is_bulk));
-        }
+        let is_bulk = is_bulk(&frame.envelope.message);
+        link.waiting.queue.has_room(is_bulk, frame.bytes).then_some((frame, is_bulk))
+    }
 
-        if let Some(substitute) = (send_queue.substitute)(message) {
-            frame.bytes = (self.size)(&substitute);
-            *message = substitute;
-            return self.admit(id, frame);
-        }
-        let own = self.busy.values().filter(|it| it.first.envelope.source == *source);
-        let queues = own.map(|it| &it.waiting.queue);
-        let is_kept = (send_queue.is_response)(message) && has_reserve(queues);
-        is_kept.then_some((frame, is_bulk))
+    /// Gives one link a rate of its own, from its next message on.
+    pub(super) fn set_rate_between(
+        &mut self,
+        source: NodeId,
+        target: NodeId,
+        mbit_per_second: u64,
+    ) {
+        self.rates.insert(self.shape.link(source, target), mbit_per_second);
+    }
+
+    fn shape_of(&self, id: LinkId) -> Shape {
+        let mbit_per_second = self.rates.get(&id).copied().unwrap_or(self.shape.mbit_per_second);
+        Shape { mbit_per_second, ..self.shape }
     }
 
     /// Begins to transmit on an idle link.
@@ -269,7 +276,7 @@ impl<T> Links<T> {
     }
 
     fn begin_frame(&mut self, id: LinkId, first: Frame<T>, waiting: Waiting<T>, now: Time) {
-        let first_ends = now + self.shape.time_for(first.bytes);
+        let first_ends = now + self.shape_of(id).time_for(first.bytes);
         self.busy.insert(id, Link { first, waiting, first_ends });
     }
 }

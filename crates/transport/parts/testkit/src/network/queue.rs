@@ -10,19 +10,6 @@ const OVERTAKE_BYTES_MAX: usize = 4 << 20;
 const BYTES_MAX: usize = 64 << 20;
 /// The largest bulk message that may use the whole queue.
 const SHORT_BYTES_MAX: usize = 65 << 10;
-/// What the queues of one node may hold beyond half of their limits, for responses.
-const RESERVE_BYTES: usize = 4 * BYTES_MAX;
-
-/// How the send queue of `runtime` classifies a message: see `Runtime::start_with_responses`.
-#[derive(Debug)]
-pub struct SendQueue<T> {
-    /// Whether other messages overtake it.
-    pub is_bulk: fn(&T) -> bool,
-    /// Whether it may use the reserve of its sender.
-    pub is_response: fn(&T) -> bool,
-    /// What a full queue sends instead.
-    pub substitute: fn(&T) -> Option<T>,
-}
 
 /// A message, and its size.
 pub(super) struct Frame<T> {
@@ -81,7 +68,7 @@ impl<T> Queue<T> {
         self.ordinary.bytes + self.bulk.bytes
     }
 
-    /// Whether a message fits without the reserve.
+    /// Whether a message fits.
     pub(super) fn has_room(&self, is_bulk: bool, bytes: usize) -> bool {
         if is_bulk {
             self.bytes() < if bytes <= SHORT_BYTES_MAX { BYTES_MAX } else { BYTES_MAX / 2 }
@@ -89,11 +76,6 @@ impl<T> Queue<T> {
             self.ordinary.bytes + self.bulk.bytes.min(BYTES_MAX / 2) < BYTES_MAX
         }
     }
-}
-
-/// Whether the queues of one node have left a part of their reserve.
-pub(super) fn has_reserve<'a, T: 'a>(queues: impl Iterator<Item = &'a Queue<T>>) -> bool {
-    queues.map(|queue| queue.bytes().saturating_sub(BYTES_MAX / 2)).sum::<usize>() < RESERVE_BYTES
 }
 
 impl<T> Lane<T> {

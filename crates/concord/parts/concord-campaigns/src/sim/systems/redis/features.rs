@@ -9,7 +9,7 @@ use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::System;
 use raft_core::ConfigError;
 use redis_commands::internal::{Layout, OLDEST_LIVE};
-use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
+use redis_machine::{Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
 use transport::NodeId;
@@ -256,7 +256,7 @@ impl Features {
         let mut events = RaftEvents::default();
         let mut environment = Environment::new().slow_steps(steps);
         environment = environment.triggers(move |node: &Node, effects| {
-            events.detect(node.raft(), sent(effects).filter_map(raft_message))
+            events.detect(node.raft(), sent(effects).filter_map(Message::raft))
         });
         if !self.resumes_in_order {
             environment = environment.unordered_resume();
@@ -281,11 +281,4 @@ impl Features {
 fn old_version(choices: &mut impl Choose) -> u32 {
     let mut age = || choices.choose(OLDEST_LIVE.into()) as u32;
     OLDEST_LIVE - 1 - age().min(age())
-}
-
-pub(super) const fn raft_message(message: &Message) -> Option<&raft_core::Message<Command>> {
-    match message {
-        Message::Raft(message) => Some(message),
-        _ => None,
-    }
 }

@@ -326,9 +326,9 @@ impl Observer<Node> for Replicas {
         message: &Message,
         cluster: &Cluster<'_, Node>,
     ) -> Result<(), Violation> {
-        match message {
-            Message::Raft(message) => self.checks.on_message(from, to, message, cluster),
-            _ => self.responses.on_message(from, to, message),
+        match message.raft() {
+            Some(message) => self.checks.on_message(from, to, message, cluster),
+            None => self.responses.on_message(from, to, message),
         }
     }
 

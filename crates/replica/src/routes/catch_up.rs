@@ -1,0 +1,149 @@
+//! Followers that are behind: their requests wait where a rejection is still certain.
+//!
+//! A follower computes its results itself. If it is far behind, they come late, or a snapshot skips
+//! their entries. Only the leader sees what a follower's log lacks, and only the follower sees what
+//! its machine has yet to apply. So both decide:
+//!
+//! | the follower | the leader | its [`Pace`] |
+//! |---|---|---|
+//! | lacks at most a window of committed entries | accepts its requests | full |
+//! | is being probed, or begins to catch up | holds them | unchanged |
+//! | lacks more, needs a snapshot, or reports a backlog (`lag`) while the leader has applied its log | responds with `Behind` | paused for [`PROBE_PAUSE`], and then single until a request is accepted |
+//! | replays its log, loads a snapshot, or has awaited a position for half a timeout | | paused |
+//!
+//! A follower that falls behind may still have accepted writes. The leader has sent their entries,
+//! but a snapshot can overtake those on the link. So the follower does not complete a snapshot until
+//! these writes have ended, or its state stops advancing.
+//!
+//! # State
+//!
+//! Owns [`CatchUp`]. It also sets the pace of `admission`, rejects requests in `open`, and schedules
+//! the `sweep`.
+
+use core::time::Duration;
+
+use raft_core::Message::{CatchUpChunk, InstallSnapshot};
+use raft_core::status::Distance;
+use transport::{Context, Time, Token};
+
+use super::RETRY_DELAY;
+use super::admission::Pace;
+use crate::message::{Attempt, Origin, Resolution, Wire};
+use crate::replica::{ReplicaProcess, Stage};
+use crate::{Machine, Replica};
+
+/// The time between a response `Behind` and the next request.
+const PROBE_PAUSE: Duration = Duration::from_millis(50);
+
+/// The leader's latest verdict that this node is behind.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct CatchUp {
+    term: u64,
+    /// The number of the last attempt before the first such verdict.
+    attempts: u64,
+    paused_until: Time,
+}
+
+impl CatchUp {
+    /// Whether an attempt was made after the verdict.
+    const fn precedes(self, attempt: &Attempt) -> bool {
+        attempt.term == self.term && attempt.number > self.attempts
+    }
+}
+
+impl<M: Machine, W: Wire<M>> Replica<M, W> {
+    /// Holds or rejects a parked request if its source is behind. Returns whether it did either.
+    /// `command` is `None` for a read.
+    pub(crate) fn awaits_source<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        command: Option<&M::Command>,
+        cx: &mut Context<'_, P>,
+    ) -> bool {
+        let Some((Origin::Peer(node, _), ask)) =
+            self.open.get(ticket).map(|it| (it.origin, &it.ask))
+        else {
+            return false;
+        };
+        match self.raft.distance_of(node, self.routes.window_bytes) {
+            Some(Distance::Applying) if self.has_unapplied_entries() => return false,
+            Some(Distance::Near) | None => {
+                if command.is_none() && self.raft.has_unsent_entries(node) {
+                    self.call_raft(cx, |raft, cx| raft.send_log_to(node, cx));
+                }
+                return false;
+            }
+            // The leader may need the address to reach that node.
+            _ if M::is_follow_up(ask) || command.is_some_and(M::records_address) => return false,
+            Some(Distance::Unknown) => self.sweep.schedule_by(cx.now() + RETRY_DELAY),
+            Some(Distance::Applying | Distance::Far) => {
+                self.complete(ticket, Resolution::Behind, Token::NONE, cx)
+            }
+        }
+        true
+    }
+
+    /// Records the leader's verdict that this node is behind.
+    #[cold]
+    pub(super) fn note_behind(&mut self, attempt: &Attempt, now: Time) {
+        if attempt.term == self.raft.term().0 {
+            let paused_until = now + PROBE_PAUSE;
+            let earlier = self.routes.catch_up.filter(|it| it.term == attempt.term);
+            let attempts = earlier.map_or(self.routes.sent.attempts(), |it| it.attempts);
+            self.routes.catch_up = Some(CatchUp { term: attempt.term, attempts, paused_until });
+        }
+    }
+
+    /// Records that the leader has accepted an attempt.
+    #[inline]
+    pub(super) fn note_accepted(&mut self, attempt: &Attempt) {
+        self.routes.catch_up.take_if(|it| it.precedes(attempt));
+    }
+
+    /// Sets the pace at which this node forwards requests.
+    #[inline]
+    pub(crate) fn update_pace(&mut self, now: Time) {
+        let may_be_behind = self.routes.catch_up.is_some()
+            || self.routes.results.awaited_since().is_some()
+            || self.is_recovering();
+        self.routes.admission.pace = if may_be_behind { self.pace(now) } else { Pace::Full };
+    }
+
+    #[cold]
+    fn pace(&mut self, now: Time) -> Pace {
+        self.routes.catch_up.take_if(|it| it.term < self.raft.term().0);
+        let wait_max = self.routes.timeouts.request_timeout / 2;
+        let is_late = self.routes.results.awaited_since().is_some_and(|it| it + wait_max < now);
+
+        match self.routes.catch_up {
+            _ if is_late || self.is_recovering() => Pace::Paused,
+            Some(CatchUp { paused_until, .. }) if now < paused_until => {
+                self.sweep.schedule_by(paused_until);
+                Pace::Paused
+            }
+            Some(_) => Pace::Single,
+            None => Pace::Full,
+        }
+    }
+
+    /// Whether a message would complete a snapshot that may skip the entry of a write. Its sender
+    /// repeats it.
+    #[inline]
+    pub(super) fn postpones(&self, message: &raft_core::Message<M::Command>, now: Time) -> bool {
+        matches!(
+            message,
+            InstallSnapshot { is_last: true, .. } | CatchUpChunk { is_last: true, .. }
+        ) && self.expects_entries(now)
+    }
+
+    #[cold]
+    fn expects_entries(&self, now: Time) -> bool {
+        let is_probe = |attempt| self.routes.catch_up.is_some_and(|it| it.precedes(attempt));
+        let mut writes = self.open.iter().filter(|it| !M::is_read(&it.ask) && !it.is_waiter());
+        self.is_advancing(now)
+            && writes.any(|open| match open.stage() {
+                Stage::Forwarded(attempt) => !is_probe(attempt),
+                stage => matches!(stage, Stage::Committed),
+            })
+    }
+}
