@@ -24,7 +24,7 @@ const ALARM_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The leader's timer for alarms. Its times are monotonic, not log time.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Alarms {
+pub(crate) struct Alarms {
     /// When to propose the next command. Recomputed at the end of each step.
     due: Option<Time>,
     /// The earliest time for the next alarm: [`ALARM_INTERVAL`] after the last one.
@@ -36,7 +36,7 @@ pub(super) struct Alarms {
 
 impl Alarms {
     /// Records that a Raft request has ended, which may be an alarm.
-    pub(super) fn note_ended(&mut self, id: RequestId) {
+    pub(crate) fn note_ended(&mut self, id: RequestId) {
         if id == ALARM {
             self.in_flight -= 1;
         }

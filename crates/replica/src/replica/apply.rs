@@ -34,7 +34,7 @@ const SHORT_APPEND_BYTES_MAX: usize = 64 << 10;
 
 /// The machine's progress through the log. `C` is its command, and `R` its reply.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Applier<C, R> {
+pub(crate) struct Applier<C, R> {
     /// The last entry that the machine's state contains. Raft's applied index is ahead of it while
     /// entries are in the backlog.
     reached: Index,
@@ -68,7 +68,7 @@ struct Applied<R> {
 }
 
 /// The effect of an applied command on its request.
-pub(super) enum CommandResult<R> {
+pub(crate) enum CommandResult<R> {
     Reply(R),
     /// The command changed nothing, and the request waits for another state.
     Blocked,
@@ -99,18 +99,19 @@ impl<C, R> Applier<C, R> {
     }
 
     /// Records that a snapshot up to the entry `index` has replaced the state.
-    pub(super) const fn note_snapshot(&mut self, index: Index) {
+    pub(super) fn note_snapshot(&mut self, index: Index) {
         self.reached = index;
+        self.note_advance();
     }
 
     /// Defers the rest of an interrupted event. It precedes the backlog, whose commands and reads
     /// would otherwise overtake it.
-    pub(super) fn resume_first(&mut self, event: Event<C>, after: Token) {
+    pub(crate) fn resume_first(&mut self, event: Event<C>, after: Token) {
         self.backlog.push_front(Deferred { event, after });
     }
 
     /// Takes the result of the command at `index`, or returns `None` if it was not just applied.
-    pub(super) fn take_result(&mut self, index: Index) -> Option<CommandResult<R>> {
+    pub(crate) fn take_result(&mut self, index: Index) -> Option<CommandResult<R>> {
         let at = self.results.binary_search_by_key(&index, |applied| applied.index).ok()?;
         Some(self.results[at].reply.take().map_or(CommandResult::Blocked, CommandResult::Reply))
     }

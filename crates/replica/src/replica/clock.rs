@@ -94,7 +94,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Whether a new leader's cluster version and log time may be stale, because it has not yet
     /// applied an entry of its own term. Valid only on the leader.
-    pub(super) fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind(&self) -> bool {
         !self.applier.has_reached_term(self.raft.term())
             && (self.machine.supported_version() > 0 || self.machine.time().is_some())
     }

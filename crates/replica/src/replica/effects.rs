@@ -4,7 +4,7 @@
 //! # State
 //!
 //! Owns `effects`, and is the only module that steps `raft`. It reports events to `alarms`,
-//! `health`, `marker`, `routes`, `snapshots` and the `sweep`.
+//! `health`, `marker`, `snapshots` and the modules of `requests`.
 
 use core::mem;
 
@@ -47,7 +47,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 && self.open.may_serve_peers()
                 && previous < self.raft.log().last().index
             {
-                self.routes.results.tag_proposals(previous, &self.open, &mut self.raft, cx);
+                self.results.tag_proposals(previous, &self.open, &mut self.raft, cx);
             }
         });
         self.execute_effects(effects, cx);
@@ -82,7 +82,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     #[inline(always)]
     fn attach_tags(&self, message: raft_core::Message<M::Command>) -> MessageOf<M> {
-        if W::IS_ROUTED { self.routes.results.tags.attach(message) } else { Message::Raft(message) }
+        if W::IS_ROUTED { self.results.tags.attach(message) } else { Message::Raft(message) }
     }
 
     /// Sends a message once the record `after` is durable, if the message type can carry it.
@@ -204,7 +204,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         // Only the first leader of a cluster inherits no requests.
         if W::IS_ROUTED && self.leads() && self.raft.log().last().index > Index(1) {
-            self.routes.admission.begin_leading(cx.now());
+            self.open.admission.begin_leading(cx.now());
         }
 
         // The node may have missed entries, and must catch up again before it is ready.

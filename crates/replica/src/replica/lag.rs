@@ -22,7 +22,7 @@ use transport::{Context, Time};
 
 use super::{Replica, ReplicaProcess};
 use crate::Machine;
-use crate::message::{Origin, Wire};
+use crate::message::Wire;
 
 /// The number of reports in an election timeout, after which one expires.
 const REPORTS_PER_TIMEOUT: u32 = 4;
@@ -81,7 +81,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             *lag = Lag { last: commit, began: now, previous: now.since(lag.began), ..*lag };
         }
 
-        let pass_max = self.routes.timeouts_of(Origin::Own).request_timeout / 2;
+        let pass_max = self.timeouts.configured.request_timeout / 2;
         let is_slow = lag.previous.max(now.since(lag.began)) > pass_max;
         if (is_recovering || is_slow) && lag.report_at <= now {
             lag.report_at = now + self.raft.config().election_timeout_min() / REPORTS_PER_TIMEOUT;

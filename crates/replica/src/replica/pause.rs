@@ -144,7 +144,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Records that a command with this timestamp is about to be proposed.
-    pub(super) fn note_stamp<P: Process>(&mut self, stamp: Time, cx: &Context<'_, P>) {
+    pub(crate) fn note_stamp<P: Process>(&mut self, stamp: Time, cx: &Context<'_, P>) {
         if self.clock.is_in_use() {
             // A pause never goes below the clock's last setting, and so not below this timestamp.
             self.clock.set(stamp, cx.now());

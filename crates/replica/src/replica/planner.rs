@@ -193,13 +193,13 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// The voter with the greatest rank that has not diverged: see [`successor::choose`].
-    pub(super) fn successor_by<K: Ord>(&self, rank: impl Fn(&Peer) -> Option<K>) -> Option<NodeId> {
+    pub(crate) fn successor_by<K: Ord>(&self, rank: impl Fn(&Peer) -> Option<K>) -> Option<NodeId> {
         successor::choose(&self.raft, |node| self.machine.has_diverged(node), rank)
     }
 
     /// Plans a change at the leader. Returns `None` if the request must be planned again soon.
     #[cold]
-    pub(super) fn plan_change<P: Process>(
+    pub(crate) fn plan_change<P: Process>(
         &mut self,
         ticket: u64,
         change: ClusterChange,
@@ -223,7 +223,7 @@ impl<M: Machine, W> Replica<M, W> {
     /// Whether the voters of a [`Plan::Change`] could commit and elect a leader. Returns `None` if
     /// the request must be planned again soon.
     #[cold]
-    pub(super) fn has_live_quorum<P: Process>(
+    pub(crate) fn has_live_quorum<P: Process>(
         &mut self,
         ticket: u64,
         members: &Members,

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::config::LogSize;
 use crate::message::Wire;
-use crate::routes::{Routes, Sweep, Timeouts};
+use crate::requests::{Durations, Forwarding, Results, Sweep, Timeouts};
 use crate::unhashed::Unhashed;
 use crate::versions::Agreement;
 use crate::{Config, Machine};
@@ -66,7 +66,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let schedule = log.snapshot_schedule(config.snapshot_interval, persisted);
         let RecoveredLog { raft, marker, .. } = log;
 
-        let timeouts = Timeouts {
+        let timeouts = Durations {
             request_timeout: config.request_timeout,
             resend_interval: config.resend_interval,
         };
@@ -81,9 +81,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             effects: Effects::new(),
             machine: config.machine,
 
-            open: OpenRequests::new(config.requests_max),
+            open: OpenRequests::new(config.requests_max, config.window_bytes),
             reads: ReadRounds::default(),
-            routes: Routes::new(timeouts, reads_locally, config.window_bytes),
+            forwarding: Forwarding::new(reads_locally, config.window_bytes),
+            results: Results::default(),
+            timeouts: Timeouts::new(timeouts),
             sweep: Sweep::default(),
 
             applier: Applier::new(persisted.applied, last_index),

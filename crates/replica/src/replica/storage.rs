@@ -191,7 +191,7 @@ impl Storage {
 
 impl<M: Machine, W> Replica<M, W> {
     /// Makes the database durable when the node stops, so that a copy of it is complete.
-    pub(super) fn sync_database(&mut self) {
+    pub(crate) fn sync_database(&mut self) {
         if let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database())
             && storage.state == State::Idle
             && storage.commit(database, Durability::Required).is_err()

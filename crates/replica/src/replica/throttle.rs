@@ -63,7 +63,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Whether the committed but unapplied entries exceed the limit.
     #[inline]
-    pub(super) fn is_lagging(&self) -> bool {
+    pub(crate) fn is_lagging(&self) -> bool {
         self.applier.reached() < self.raft.commit_index() && self.exceeds_lag_max()
     }
 

@@ -8,7 +8,9 @@ use testkit::load::table::Row;
 use testkit::load::{Ended, Entry, Hardware, Load, Outcome, Testbed, Work};
 use transport::cluster::Cluster;
 use transport::codec::{Bincode, Codec};
-use transport::{Context, FinalEvent, Input, Limits, Process, Recover, RequestId, Stored, Time};
+use transport::{
+    Context, FinalEvent, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
+};
 
 use crate::load::Counters;
 use crate::queue::{IDS, Op, Queue, config};
@@ -129,6 +131,12 @@ fn follower_that_catches_up_loses_no_job() {
         testbed.offer(&[background, load(JOB, Entry::Follower, 50)], 10 * SECOND);
         assert!(results(&mut testbed, JOB) > 250);
         assert_eq!(testbed.failures(), 0);
+
+        // It forwards a whole window again.
+        testbed.ended.clear();
+        testbed.burst(JOB, Entry::Follower, 100);
+        testbed.offer(&[], SECOND / 10);
+        assert_eq!(testbed.count(Outcome::Done), 100);
     }
 }
 
@@ -154,8 +162,22 @@ fn follower_that_acknowledges_nothing_loses_no_job() {
 
 #[test]
 fn follower_with_slow_link_loses_no_job() {
-    let row = Row { hardware: Hardware::lan(3, 1_000), bytes: 400_000, entry: Entry::Leader };
-    assert_eq!(row.outpace_follower::<Counters>(50, 80), Ok(()));
+    for (rate, slow_rate, percent) in [(1_000, 50, 40), (100, 10, 40)] {
+        let row = Row { hardware: Hardware::lan(3, rate), bytes: 100_000, entry: Entry::Leader };
+        assert_eq!(row.outpace_follower::<Counters>(slow_rate, percent), Ok(()), "{row}");
+    }
+}
+
+#[test]
+fn lost_request_times_out_under_load() {
+    let mut testbed = cluster();
+    testbed.links().drop_if(|it| matches!(it.message, Message::Forward(_)));
+    testbed.burst(JOB, Entry::Follower, 1);
+    testbed.offer(&[load(Work::write(100_000), Entry::Leader, 50)], 5 * SECOND);
+
+    let first = testbed.ended.iter().find(|it| it.work == JOB).unwrap();
+    assert_eq!(first.outcome, Outcome::Unknown);
+    assert!(first.latency() < 4 * SECOND + SECOND / 10, "{first:?}");
 }
 
 #[test]
@@ -259,4 +281,68 @@ fn diverged_node_returns_no_result_from_its_state() {
             "{ended:?}"
         );
     }
+}
+
+/// Three nodes, of which the first leads.
+fn queues() -> Cluster<Routed<Queue>> {
+    let mut cluster = Cluster::new(IDS, config).start().unwrap();
+    cluster.wake(IDS[0]).unwrap();
+    cluster.settle().unwrap();
+    cluster
+}
+
+fn replies(cluster: &Cluster<Routed<Queue>>, node: NodeId) -> Vec<u64> {
+    let reply = |event: &Event<Op, u64>| {
+        if let Event::Done { reply, .. } = *event { Some(reply) } else { None }
+    };
+    cluster.events(node).iter().filter_map(reply).collect()
+}
+
+#[test]
+fn each_request_gets_its_own_result() {
+    let mut cluster = queues();
+    // Both have the first ticket of their nodes. A push returns the length of the queue.
+    for node in [IDS[1], IDS[2]] {
+        cluster.request(node, request(1, Op::Push(7))).unwrap();
+    }
+    cluster.settle().unwrap();
+    assert_eq!([IDS[1], IDS[2]].map(|node| replies(&cluster, node)), [[1], [2]]);
+}
+
+#[test]
+fn restarted_node_ignores_its_old_tags() {
+    let mut cluster = queues();
+    let follower = IDS[1];
+    cluster.request(follower, request(1, Op::Push(7))).unwrap();
+    cluster.deliver(0).unwrap();
+    cluster.crash(follower, usize::MAX).unwrap();
+    cluster.settle().unwrap();
+
+    cluster.restart(follower).unwrap();
+    cluster.request(follower, request(2, Op::Push(8))).unwrap();
+    cluster.run(SECOND).unwrap();
+    assert_eq!(replies(&cluster, follower), [2]);
+}
+
+#[test]
+fn read_waits_for_state_of_its_node() {
+    let mut cluster = queues();
+    let [leader, follower, _] = IDS;
+    cluster.partition(&[follower]);
+    cluster.request(leader, request(1, Op::Push(7))).unwrap();
+    cluster.settle().unwrap();
+    cluster.heal();
+
+    // Only the response arrives, and the entry does not.
+    cluster.request(follower, request(2, Op::Len)).unwrap();
+    while cluster.flush().unwrap() || !cluster.wire.is_empty() {
+        cluster.wire.retain(|it| it.target != follower || it.message.raft().is_none());
+        if !cluster.wire.is_empty() {
+            cluster.deliver(0).unwrap();
+        }
+    }
+    assert!(replies(&cluster, follower).is_empty());
+
+    cluster.run(SECOND).unwrap();
+    assert_eq!(replies(&cluster, follower), [1]);
 }

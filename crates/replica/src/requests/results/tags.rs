@@ -32,7 +32,7 @@ pub(crate) struct Tags(VecDeque<Tag>);
 impl Tags {
     /// Adds a tag, unless it is known.
     #[inline]
-    pub(super) fn insert(&mut self, tag: Tag) {
+    pub(crate) fn insert(&mut self, tag: Tag) {
         let at = self.first_from(tag.position);
         match self.0.get(at) {
             None => self.0.push_back(tag),
@@ -43,7 +43,7 @@ impl Tags {
 
     /// Removes the tags up to `position`, and returns the ticket of that position.
     #[inline]
-    pub(super) fn take_up_to(&mut self, position: Position) -> Option<u64> {
+    pub(crate) fn take_up_to(&mut self, position: Position) -> Option<u64> {
         while let Some(&tag) = self.0.front()
             && tag.position <= position
         {

@@ -1,22 +1,39 @@
-//! The sweep: checks all open requests for timeouts and retries. `routes` lists the transitions,
-//! and `timers` the extensions of a timeout.
+//! Timeouts and retries. A *sweep* is a pass over all open requests that checks both.
+//!
+//! | a request is | when | then |
+//! |---|---|---|
+//! | parked | any sweep | routed again |
+//! | from a peer, and parked or queued | this node no longer leads | returned to that peer |
+//! | blocked | this node no longer leads | routed again, or returned |
+//! | forwarded, and safe to repeat | the leader changes | parked; but after a transfer, one with a resend interval awaits the response |
+//! | forwarded, and safe to repeat | its resend interval passes | forwarded again; the reply to any copy counts |
+//! | a forwarded write | this node has applied an entry of a later term, and the backlog of its leader has not moved for a second | unknown |
+//! | in any stage | it times out | rejected; unknown for a write that may be in a log |
+//!
+//! `timers` has the extensions of a timeout, and `backlog` the evidence that a request still moves. A
+//! request that waits for this node's state does not time out while that state advances.
 //!
 //! # State
 //!
-//! Owns none. It runs the `sweep`, takes the moves of the `backlog`, and changes the timers and
-//! stages in `open`.
+//! Owns [`Timeouts`] and the `sweep`. It also changes the timers and stages in `open`.
+
+mod backlog;
+mod timers;
 
 use core::time::Duration;
 
+use raft_core::Refusal as Raft;
 use transport::{Context, Process, Time, Token};
 
+use super::RETRY_DELAY;
 use super::admission::{Pace, Path};
-use super::backlog::Moves;
-use super::timers::{Deadline, Stall, nanos};
-use super::{RETRY_DELAY, Raft};
+use super::open::{Open, Stage};
 use crate::message::{Attempt, Origin, Resolution, Wire};
-use crate::replica::{Open, ReplicaProcess, Stage};
+use crate::replica::ReplicaProcess;
 use crate::{Machine, Refusal, Replica};
+use backlog::{Backlog, Moves};
+use timers::Stall;
+pub(crate) use timers::{Deadline, Resend, Sweep, nanos};
 
 /// How long to wait for a former leader's response, after the latest move of its backlog.
 const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,9 +42,49 @@ const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// processor small, however many requests wait.
 const PAUSE_NS_PER_REQUEST: u64 = 2_000;
 
+/// The lengths of the timers of new requests, and the progress that extends them.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Timeouts {
+    /// For this node's own requests and those of its peers.
+    pub(crate) configured: Durations,
+    /// For local clients: see [`Replica::set_timeouts`].
+    pub(crate) of_clients: Durations,
+    backlog: Backlog,
+}
+
+/// The [`Config`](crate::Config) settings of the same names.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Durations {
+    pub(crate) request_timeout: Duration,
+    pub(crate) resend_interval: Option<Duration>,
+}
+
+impl Timeouts {
+    pub(crate) fn new(configured: Durations) -> Self {
+        Self {
+            configured,
+            of_clients: configured,
+            backlog: Backlog::new(configured.request_timeout),
+        }
+    }
+
+    /// The durations for a new request.
+    pub(super) fn of(&self, origin: Origin) -> Durations {
+        match origin {
+            Origin::Client(_) => self.of_clients,
+            Origin::Own => self.configured,
+            // Respond before the forwarding node times out, and must report an unknown outcome.
+            Origin::Peer(..) => Durations {
+                request_timeout: self.configured.request_timeout / 8 * 7,
+                resend_interval: None,
+            },
+        }
+    }
+}
+
 /// The state that the timers of all requests depend on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct View {
+pub(crate) struct View {
     term: u64,
     /// `None` without a leader.
     path: Option<Path>,
@@ -48,7 +105,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         self.sweep.begin();
         let view = self.view(cx);
-        let moves = self.routes.backlog.take_moves();
+        let moves = self.timeouts.backlog.take_moves();
         let mut overdue = None;
         for ticket in self.open.tickets() {
             if let Some(open) = self.open.get_mut(ticket) {
@@ -89,7 +146,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Starts the retransmission timer of a request that is being forwarded.
-    pub(super) fn restart_resend<P: Process>(&mut self, ticket: u64, cx: &Context<'_, P>) {
+    pub(crate) fn restart_resend<P: Process>(&mut self, ticket: u64, cx: &Context<'_, P>) {
         let stall = self.stall(cx);
         if let Some(resend) = self.open.get_mut(ticket).and_then(|open| open.resend.as_mut()) {
             resend.restart(cx.now(), stall);
@@ -107,15 +164,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         Deadline::new(cx.now(), timeout, self.stall(cx))
     }
 
-    pub(super) fn view<P: Process>(&self, cx: &Context<'_, P>) -> View {
-        let half_timeout = self.routes.timeouts.request_timeout / 2;
+    pub(crate) fn view<P: Process>(&self, cx: &Context<'_, P>) -> View {
+        let half_timeout = self.timeouts.configured.request_timeout / 2;
         View {
             term: self.raft.term().0,
             path: self.path(),
             is_applying: self.has_unapplied_entries(),
             advanced_at: self.advanced_at(cx.now()),
             follows_transfer: self
-                .routes
+                .forwarding
                 .transfer
                 .is_some_and(|it| cx.now() < it.at + half_timeout),
             stall: self.stall(cx),
@@ -125,24 +182,24 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     #[inline]
     fn stall<P: Process>(&self, cx: &Context<'_, P>) -> Stall {
-        Stall { total_ns: nanos(self.stalled(cx)), worked_ns: self.routes.backlog.worked_ns() }
+        Stall { total_ns: nanos(self.stalled(cx)), worked_ns: self.timeouts.backlog.worked_ns() }
     }
 
     /// Whether this node has advanced within the last half of a timeout.
-    pub(super) fn is_advancing(&self, now: Time) -> bool {
-        now < self.advanced_at(now) + self.routes.timeouts.request_timeout / 2
+    pub(crate) fn is_advancing(&self, now: Time) -> bool {
+        now < self.advanced_at(now) + self.timeouts.configured.request_timeout / 2
     }
 
     /// Returns the attempt of a request whose response is overdue, but may be behind entries on the
     /// link.
     fn awaits_echo(&self, ticket: u64, view: View, now: Time) -> Option<Attempt> {
         let open = self.open.get(ticket)?;
-        let Stage::Forwarded(attempt) = *open.stage() else {
+        let Stage::Forwarded(attempt, _) = *open.stage() else {
             return None;
         };
         let due = timeout_due(open, view).into_iter().chain(resend_due(open, view)).min()?;
-        let is_unexplained = self.routes.backlog.echoed_to < due && due <= now;
-        let is_link_busy = view.advanced_at > open.pass.started && self.is_advancing(now);
+        let is_unexplained = self.timeouts.backlog.echoed_to < due && due <= now;
+        let is_link_busy = view.advanced_at > open.started && self.is_advancing(now);
         // The leader may seem lost, if an append takes longer than the election timeout.
         (attempt.term == view.term && is_unexplained && is_link_busy).then_some(attempt)
     }
@@ -158,8 +215,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let leads = self.leads();
         let leader = self.raft.leader();
         let has_reached_term = self.has_reached_term();
-        let is_behind =
-            view.path == Some(Path::Forward) && self.routes.admission.pace != Pace::Full;
+        let is_behind = view.path == Some(Path::Forward) && self.open.admission.pace != Pace::Full;
+        let is_draining = self.open.admission.is_draining;
         let Some(open) = self.open.get_mut(ticket) else {
             return;
         };
@@ -167,12 +224,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         // A request that is safe to repeat does not wait for a response that may never come.
         let is_at_former_leader =
-            matches!(open.stage(), Stage::Forwarded(attempt) if attempt.term < view.term);
+            matches!(open.stage(), Stage::Forwarded(attempt, _) if attempt.term < view.term);
         let is_resend_due = resend_due(open, view).is_some_and(|due| due <= now);
         // But after a transfer it does come, and a copy would make a rejection uncertain.
-        let transfer = *self.routes.transfer;
+        let transfer = *self.forwarding.transfer;
         let awaits_response = open.resend.is_some()
-            && matches!(open.stage(), Stage::Forwarded(attempt)
+            && matches!(open.stage(), Stage::Forwarded(attempt, _)
                 if transfer.is_some_and(|it| it.from_term == attempt.term));
         let is_unsettled = is_at_former_leader && !has_reached_term;
         if is_unsettled
@@ -189,17 +246,21 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let resolution = match open.stage() {
             // The write may be in a log and still commit, so a rejection could be untrue.
-            Stage::Forwarded(..) | Stage::Committed | Stage::Write | Stage::Settle(_)
+            Stage::Forwarded(..) | Stage::Committed(_) | Stage::Write(_) | Stage::Settle(_)
                 if is_late && !is_read =>
             {
                 Resolution::Unknown
             }
-            Stage::Queued if is_late && leader.is_some() => return self.reject_waiting(ticket, cx),
-            Stage::Queued if self.routes.admission.turns_away(open) => {
+            Stage::Queued(_) if is_late && leader.is_some() => {
+                return self.reject_waiting(ticket, cx);
+            }
+            Stage::Queued(_) if is_draining && open.may_be_turned_away() => {
                 return self.reject_waiting(ticket, cx);
             }
             // It has spent most of its time under a leader that had no room for it, or behind the log.
-            Stage::Parked | Stage::Queued if is_late && (view.follows_transfer || is_behind) => {
+            Stage::Parked(_) | Stage::Queued(_)
+                if is_late && (view.follows_transfer || is_behind) =>
+            {
                 return self.reject_as_overloaded(ticket, Token::NONE, cx);
             }
             _ if is_late => {
@@ -208,24 +269,26 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             // The peer resends its request to the new leader itself. If this node also forwarded
             // it, every leader change would double the number of copies.
-            Stage::Parked | Stage::Queued if !leads && matches!(open.origin, Origin::Peer(..)) => {
+            Stage::Parked(_) | Stage::Queued(_)
+                if !leads && matches!(open.origin, Origin::Peer(..)) =>
+            {
                 Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
             }
-            Stage::Parked => return self.route(ticket, cx),
-            Stage::Queued if view.path.is_some_and(|path| open.pass.awaits_other_than(path)) => {
-                self.park(ticket);
+            Stage::Parked(_) => return self.route(ticket, cx),
+            Stage::Queued(claim) if view.path.is_some_and(|path| path != claim.path) => {
+                self.open.park(ticket);
                 return self.route(ticket, cx);
             }
             // Only the leader sees state changes immediately.
             Stage::Wait if !leads => Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None),
             // After a transfer, the former leader still reports the outcome. But it may be down.
             Stage::Forwarded(..) if is_at_former_leader && !awaits_response => {
-                self.routes.admission.release(&mut open.pass, ticket, open.origin);
                 if !is_unsettled && let Some(deadline) = &mut open.deadline {
                     let due =
                         deadline.due(view.stall, view.extension_max).max(deadline.grace_end());
                     deadline.fix(due.min(now + FORMER_LEADER_TIMEOUT));
                 }
+                self.open.release_room(ticket);
                 return;
             }
             _ => return,
@@ -236,8 +299,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
 /// Restarts the timers of a request in flight, if the backlog ahead of it has moved.
 fn postpone_timers<Q, R>(open: &mut Open<Q, R>, moves: &Moves) {
-    let is_in_flight = matches!(open.stage(), Stage::Forwarded(_) | Stage::Write);
-    let Some(moved) = moves.latest_ahead_of(open.pass.started).filter(|_| is_in_flight) else {
+    let is_in_flight = matches!(open.stage(), Stage::Forwarded(..) | Stage::Write(_));
+    let Some(moved) = moves.latest_ahead_of(open.started).filter(|_| is_in_flight) else {
         return;
     };
 
@@ -250,32 +313,32 @@ fn postpone_timers<Q, R>(open: &mut Open<Q, R>, moves: &Moves) {
 }
 
 /// When a request times out.
-pub(super) fn timeout_due<Q, R>(open: &Open<Q, R>, view: View) -> Option<Time> {
+pub(crate) fn timeout_due<Q, R>(open: &Open<Q, R>, view: View) -> Option<Time> {
     let mut deadline = open.deadline?;
     let has_grace = match open.stage() {
-        Stage::Queued => return Some(deadline.due_in_queue(view.stall, view.extension_max)),
+        Stage::Queued(_) => return Some(deadline.due_in_queue(view.stall, view.extension_max)),
         // A sweep shortens the wait for a former leader. A successor can seem lost for a moment,
         // because its appends share the link with the requests that it had forwarded.
-        Stage::Forwarded(attempt) => {
+        Stage::Forwarded(attempt, _) => {
             view.path.is_some() || attempt.term < view.term || view.follows_transfer
         }
         // A former leader still applies the entries that it or its successor has committed.
-        Stage::Write => {
+        Stage::Write(_) => {
             view.path == Some(Path::Propose) || view.is_applying || view.follows_transfer
         }
         Stage::Read => view.path.is_some(),
-        Stage::Committed | Stage::Readable => {
+        Stage::Committed(_) | Stage::Readable(_) => {
             deadline.grant_grace(view.advanced_at);
             true
         }
-        Stage::Parked | Stage::Settle(_) | Stage::Wait => false,
+        Stage::Parked(_) | Stage::Settle(_) | Stage::Wait => false,
     };
 
     let due = deadline.due(view.stall, view.extension_max);
     // A waiter may be forwarded again and again, and must still time out.
-    let is_forwarded_waiter = open.is_waiter() && matches!(open.stage(), Stage::Forwarded(_));
-    if open.pass.is_in_flight() && !is_forwarded_waiter {
-        deadline.grant_grace(open.pass.started);
+    let is_forwarded_waiter = open.is_waiter() && matches!(open.stage(), Stage::Forwarded(..));
+    if open.stage().room().is_some() && !is_forwarded_waiter {
+        deadline.grant_grace(open.started);
     }
     Some(if has_grace { due.max(deadline.grace_end()) } else { due })
 }

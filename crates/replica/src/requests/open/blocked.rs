@@ -24,7 +24,7 @@ use alloc::collections::BTreeSet;
 const SUBMITTED_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Blocked {
+pub(crate) struct Blocked {
     /// Exactly the requests in the stage `Wait`.
     tickets: BTreeSet<u64>,
     /// Whether the state has changed since the last pass began.
@@ -43,35 +43,35 @@ struct Remaining {
 }
 
 impl Blocked {
-    pub(super) fn insert(&mut self, ticket: u64) {
+    pub(crate) fn insert(&mut self, ticket: u64) {
         self.tickets.insert(ticket);
     }
 
-    pub(super) fn remove(&mut self, ticket: u64) {
+    pub(crate) fn remove(&mut self, ticket: u64) {
         self.tickets.remove(&ticket);
     }
 
-    pub(super) const fn note_state_change(&mut self) {
+    pub(crate) const fn note_state_change(&mut self) {
         self.has_state_changed = true;
         self.submitted = 0;
     }
 
-    pub(super) const fn note_submitted(&mut self) {
+    pub(crate) const fn note_submitted(&mut self) {
         self.submitted += 1;
     }
 
-    pub(super) const fn note_settled(&mut self) {
+    pub(crate) const fn note_settled(&mut self) {
         self.submitted = self.submitted.saturating_sub(1);
     }
 
     /// Records that the command of a waiter has succeeded.
-    pub(super) const fn start_over(&mut self) {
+    pub(crate) const fn start_over(&mut self) {
         self.pass = None;
         self.has_state_changed = true;
     }
 
     /// The next request to plan again, if the pass can continue. It stays blocked.
-    pub(super) fn next(&mut self) -> Option<u64> {
+    pub(crate) fn next(&mut self) -> Option<u64> {
         while self.has_replans() {
             let Some(Remaining { first, last }) = self.pass.take() else {
                 self.has_state_changed = false;
@@ -89,11 +89,11 @@ impl Blocked {
 
     /// Whether a pass can begin or continue now.
     #[inline]
-    pub(super) const fn has_replans(&self) -> bool {
+    pub(crate) const fn has_replans(&self) -> bool {
         (self.has_state_changed || self.pass.is_some()) && self.submitted < SUBMITTED_MAX
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.tickets.is_empty()
     }
 }

@@ -8,8 +8,9 @@
 use raft_core::Refusal::Stopped;
 use transport::{Context, Process, RequestId, Token};
 
+use super::open::Stage;
 use crate::message::{MessageOf, Origin, Resolution, Wire};
-use crate::replica::{ReplicaProcess, Stage};
+use crate::replica::ReplicaProcess;
 use crate::{EventOf, Machine, Refusal, Replica, Routed};
 
 impl<M: Machine> Routed<M> {
@@ -31,7 +32,7 @@ impl<M: Machine> Routed<M> {
     {
         for ticket in self.open.tickets() {
             let is_withdrawn = self.open.get(ticket).is_some_and(|open| {
-                matches!(open.stage(), Stage::Parked | Stage::Queued)
+                matches!(open.stage(), Stage::Parked(_) | Stage::Queued(_))
                     && matches!(open.origin, Origin::Client(id) if is_selected(id))
                     && !open.has_unsettled_attempt
                     && !M::is_follow_up(&open.ask)

@@ -20,7 +20,7 @@ use core::time::Duration;
 
 use transport::Time;
 
-use super::RETRY_DELAY;
+use crate::requests::RETRY_DELAY;
 
 /// When to check all open requests next. Requests have no wake-ups of their own.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -59,9 +59,9 @@ pub(crate) struct Resend {
 /// The long steps so far.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Stall {
-    pub(super) total_ns: u64,
+    pub(crate) total_ns: u64,
     /// The part of them in which requests kept completing.
-    pub(super) worked_ns: u64,
+    pub(crate) worked_ns: u64,
 }
 
 impl Sweep {
@@ -82,7 +82,7 @@ impl Sweep {
     }
 
     /// Records that a sweep begins. It plans the held requests, which may be held again.
-    pub(super) const fn begin(&mut self) {
+    pub(crate) const fn begin(&mut self) {
         self.due = None;
         self.holds_requests = false;
     }
@@ -97,28 +97,28 @@ impl Sweep {
 }
 
 impl Deadline {
-    pub(super) fn new(now: Time, timeout: Duration, earlier: Stall) -> Self {
+    pub(crate) fn new(now: Time, timeout: Duration, earlier: Stall) -> Self {
         let timeout_ns = nanos(timeout);
         let at = now.plus_nanos(timeout_ns);
         Self { at, timeout_ns, earlier, grace_end: Time::ZERO, is_fixed: false }
     }
 
     /// Counts the timeout from `start`, unless the deadline is fixed.
-    pub(super) const fn restart_at(&mut self, start: Time) {
+    pub(crate) const fn restart_at(&mut self, start: Time) {
         if !self.is_fixed {
             self.at = start.plus_nanos(self.timeout_ns);
         }
     }
 
     /// Sets the deadline, and ends the grace period. Only a later move begins another.
-    pub(super) const fn fix(&mut self, at: Time) {
+    pub(crate) const fn fix(&mut self, at: Time) {
         self.at = at;
         self.grace_end = Time::ZERO;
         self.is_fixed = true;
     }
 
     /// Begins a grace period.
-    pub(super) fn grant_grace(&mut self, from: Time) {
+    pub(crate) fn grant_grace(&mut self, from: Time) {
         self.grace_end = self.grace_end.max(from.plus_nanos(self.half_timeout_ns()));
     }
 
@@ -128,21 +128,21 @@ impl Deadline {
     }
 
     /// The length of a grace period.
-    pub(super) const fn half_timeout_ns(self) -> u64 {
+    pub(crate) const fn half_timeout_ns(self) -> u64 {
         self.timeout_ns / 2
     }
 
-    pub(super) const fn grace_end(self) -> Time {
+    pub(crate) const fn grace_end(self) -> Time {
         self.grace_end
     }
 
     /// The deadline, with the extension for the long steps so far.
-    pub(super) fn due(self, stall: Stall, extension_max: Duration) -> Time {
+    pub(crate) fn due(self, stall: Stall, extension_max: Duration) -> Time {
         self.extended(stall.total_ns.saturating_sub(self.earlier.total_ns), extension_max)
     }
 
     /// As [`due`](Self::due), for a request that waits for room.
-    pub(super) fn due_in_queue(self, stall: Stall, extension_max: Duration) -> Time {
+    pub(crate) fn due_in_queue(self, stall: Stall, extension_max: Duration) -> Time {
         let stalled_ns = stall.total_ns.saturating_sub(self.earlier.total_ns);
         let worked_ns = stall.worked_ns - self.earlier.worked_ns;
         self.extended(stalled_ns.saturating_sub(worked_ns), extension_max)
@@ -164,18 +164,18 @@ impl Resend {
     }
 
     /// Records that a copy is sent.
-    pub(super) const fn restart(&mut self, now: Time, stall: Stall) {
+    pub(crate) const fn restart(&mut self, now: Time, stall: Stall) {
         self.since = now;
         self.stalled_ns = stall.total_ns;
     }
 
     /// Records that the backlog ahead of the request has moved, so that a copy would only add to it.
-    pub(super) fn postpone(&mut self, moved: Time) {
+    pub(crate) fn postpone(&mut self, moved: Time) {
         self.since = self.since.max(moved);
     }
 
     /// When to send the next copy.
-    pub(super) const fn due(self, stall: Stall) -> Time {
+    pub(crate) const fn due(self, stall: Stall) -> Time {
         let stalled_ns = stall.total_ns.saturating_sub(self.stalled_ns);
         self.since.plus_nanos(self.interval_ns).plus_nanos(stalled_ns)
     }
@@ -183,6 +183,6 @@ impl Resend {
 
 /// A duration in nanoseconds, at most 584 years.
 #[inline]
-pub(super) fn nanos(duration: Duration) -> u64 {
+pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -25,11 +25,11 @@ const INCARNATIONS_MAX: usize = 1 << 16;
 
 /// How many of the newest incarnations keep their missing numbers, and how many each keeps.
 const RECENT_MAX: usize = 256;
-pub(super) const MISSING_MAX: usize = 4_096;
+pub(crate) const MISSING_MAX: usize = 4_096;
 
 /// The sending side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Sent {
+pub(crate) struct Sent {
     /// This node's incarnation: a random number chosen at each start.
     incarnation: u64,
     /// The receiver of the last attempt, if there was one.
@@ -47,7 +47,7 @@ struct Target {
 
 /// The receiving side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Received {
+pub(crate) struct Received {
     /// The term that the node had reached when it started.
     first_term: u64,
     /// The term that `numbers` belongs to. It only grows.
@@ -94,12 +94,12 @@ impl Numbers {
 }
 
 impl Sent {
-    pub(super) const fn start(&mut self, incarnation: u64) {
+    pub(crate) const fn start(&mut self, incarnation: u64) {
         self.incarnation = incarnation;
     }
 
     /// The ID of the next attempt at this leader.
-    pub(super) fn attempt(&mut self, leader: NodeId, term: Term, ticket: u64) -> Attempt {
+    pub(crate) fn attempt(&mut self, leader: NodeId, term: Term, ticket: u64) -> Attempt {
         let target = Some(Target { leader, term });
         if self.target != target {
             self.target = target;
@@ -109,33 +109,33 @@ impl Sent {
         Attempt { term: term.0, incarnation: self.incarnation, number: self.number, ticket }
     }
 
-    pub(super) const fn incarnation(&self) -> u64 {
+    pub(crate) const fn incarnation(&self) -> u64 {
         self.incarnation
     }
 
     /// The receiver of the latest attempt.
-    pub(super) fn receiver(&self) -> Option<NodeId> {
+    pub(crate) fn receiver(&self) -> Option<NodeId> {
         self.target.map(|target| target.leader)
     }
 
     /// The number of attempts at that receiver.
-    pub(super) const fn attempts(&self) -> u64 {
+    pub(crate) const fn attempts(&self) -> u64 {
         self.number
     }
 
     /// Whether this node made an attempt after its last start.
-    pub(super) const fn is_of_this_incarnation(&self, attempt: &Attempt) -> bool {
+    pub(crate) const fn is_of_this_incarnation(&self, attempt: &Attempt) -> bool {
         attempt.incarnation == self.incarnation
     }
 }
 
 impl Received {
-    pub(super) const fn start(&mut self, term: Term) {
+    pub(crate) const fn start(&mut self, term: Term) {
         self.first_term = term.0;
     }
 
     /// Records an attempt, and returns whether it is certainly the first copy.
-    pub(super) fn is_first(&mut self, from: NodeId, attempt: &Attempt) -> bool {
+    pub(crate) fn is_first(&mut self, from: NodeId, attempt: &Attempt) -> bool {
         // The numbers of these terms are forgotten, so the request may have been accepted already.
         if attempt.term <= self.first_term || attempt.term < self.term {
             return false;

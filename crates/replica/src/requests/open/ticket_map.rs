@@ -23,7 +23,7 @@ const GAPS_MAX: usize = 64;
 const RETAINED_SLOTS: usize = 1_024;
 
 #[derive(Clone)]
-pub(super) struct TicketMap<T> {
+pub(crate) struct TicketMap<T> {
     older: BTreeMap<u64, T>,
     ring: VecDeque<Option<T>>,
     /// The ticket of the ring's first slot.
@@ -33,13 +33,13 @@ pub(super) struct TicketMap<T> {
 }
 
 impl<T> TicketMap<T> {
-    pub(super) const fn new() -> Self {
+    pub(crate) const fn new() -> Self {
         Self { older: BTreeMap::new(), ring: VecDeque::new(), first: 0, ring_len: 0 }
     }
 
     /// Adds a value, under a ticket below `u64::MAX` that is not in use.
     #[inline]
-    pub(super) fn insert(&mut self, ticket: u64, value: T) {
+    pub(crate) fn insert(&mut self, ticket: u64, value: T) {
         if ticket == self.first + self.ring.len() as u64 {
             self.ring.push_back(Some(value));
             self.ring_len += 1;
@@ -49,7 +49,7 @@ impl<T> TicketMap<T> {
     }
 
     #[inline]
-    pub(super) fn remove(&mut self, ticket: u64) -> Option<T> {
+    pub(crate) fn remove(&mut self, ticket: u64) -> Option<T> {
         let Some(slot) = self.slot(ticket) else {
             return self.older.remove(&ticket);
         };
@@ -68,7 +68,7 @@ impl<T> TicketMap<T> {
     }
 
     #[inline]
-    pub(super) fn get_mut(&mut self, ticket: u64) -> Option<&mut T> {
+    pub(crate) fn get_mut(&mut self, ticket: u64) -> Option<&mut T> {
         match self.slot(ticket) {
             Some(slot) => self.ring.get_mut(slot)?.as_mut(),
             None => self.older.get_mut(&ticket),
@@ -76,26 +76,26 @@ impl<T> TicketMap<T> {
     }
 
     #[inline]
-    pub(super) fn get(&self, ticket: u64) -> Option<&T> {
+    pub(crate) fn get(&self, ticket: u64) -> Option<&T> {
         match self.slot(ticket) {
             Some(slot) => self.ring.get(slot)?.as_ref(),
             None => self.older.get(&ticket),
         }
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.older.len() + self.ring_len
     }
 
     /// The tickets and their values, in ascending order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &T)> {
         let older = self.older.iter().map(|(&ticket, value)| (ticket, value));
         let slots = self.ring.iter().zip(0..).map(|(slot, offset)| (self.first + offset, slot));
         older.chain(slots.filter_map(|(ticket, slot)| Some((ticket, slot.as_ref()?))))
     }
 
     /// The values, in the order of their tickets.
-    pub(super) fn into_values(self) -> impl Iterator<Item = T> {
+    pub(crate) fn into_values(self) -> impl Iterator<Item = T> {
         self.older.into_values().chain(self.ring.into_iter().flatten())
     }
 

@@ -26,10 +26,11 @@ use core::time::Duration;
 
 use transport::{Context, NodeId, Time, Token};
 
-use super::admission::{Pass, Path, Trip};
 use super::timers::nanos;
 use crate::message::{Attempt, ForwardNotice, NoticeKind, Origin, Wire};
-use crate::replica::{ReplicaProcess, Stage};
+use crate::replica::ReplicaProcess;
+use crate::requests::admission::{Path, Room, Trip};
+use crate::requests::open::Stage;
 use crate::{Machine, Message, Replica};
 
 /// A request is *slow* after this time in flight, or after a sixteenth of the timeout if that is
@@ -48,7 +49,7 @@ const MOVE_RESOLUTION_NS: u64 = 1_000_000;
 const MOVES_MAX: usize = 4_096;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Backlog {
+pub(crate) struct Backlog {
     slow_ns: u64,
     moves: Moves,
     /// When the leader may next report progress.
@@ -61,12 +62,12 @@ pub(super) struct Backlog {
     /// When a move last followed more long steps than that, usually for one very slow command.
     interrupted_at: Time,
     /// When the latest probe was sent whose echo has arrived.
-    pub(super) echoed_to: Time,
+    pub(crate) echoed_to: Time,
 }
 
 /// The moves since the last sweep. Both of their times ascend.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Moves(Vec<Move>);
+pub(crate) struct Moves(Vec<Move>);
 
 /// The end of a request under load.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -76,7 +77,7 @@ struct Move {
 }
 
 impl Backlog {
-    pub(super) fn new(request_timeout: Duration) -> Self {
+    pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             slow_ns: nanos(SLOW_MAX.min(request_timeout / 16)),
             moves: Moves::default(),
@@ -88,11 +89,11 @@ impl Backlog {
         }
     }
 
-    pub(super) fn take_moves(&mut self) -> Moves {
+    pub(crate) fn take_moves(&mut self) -> Moves {
         mem::take(&mut self.moves)
     }
 
-    pub(super) const fn worked_ns(&self) -> u64 {
+    pub(crate) const fn worked_ns(&self) -> u64 {
         self.worked_ns
     }
 
@@ -120,70 +121,68 @@ impl Moves {
     }
 
     /// When the last of the requests ended that started no later than `started`.
-    pub(super) fn latest_ahead_of(&self, started: Time) -> Option<Time> {
+    pub(crate) fn latest_ahead_of(&self, started: Time) -> Option<Time> {
         let ahead = &self.0[..self.0.partition_point(|it| it.started <= started)];
         ahead.last().map(|it| it.ended)
     }
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Records that a request has left the window of `path` with a result.
+    /// Records that a request has left its window with a result.
     #[inline]
-    pub(super) fn note_result<P: ReplicaProcess<M>>(
+    pub(crate) fn note_result<P: ReplicaProcess<M>>(
         &mut self,
-        pass: &Pass,
-        path: Path,
+        room: Room,
+        started: Time,
         cx: &mut Context<'_, P>,
     ) {
-        let trip_ns = cx.now().as_nanos().saturating_sub(pass.started.as_nanos());
-        if trip_ns >= self.routes.backlog.slow_ns || self.routes.admission.is_limiting(path) {
-            self.note_result_under_load(pass, path, trip_ns, cx);
+        let trip_ns = cx.now().as_nanos().saturating_sub(started.as_nanos());
+        if trip_ns >= self.timeouts.backlog.slow_ns || self.open.admission.is_limiting(room.path())
+        {
+            self.note_result_under_load(room, started, trip_ns, cx);
         }
     }
 
     /// Frees the room of a request that has reached the end of the backlog, but is not done.
-    pub(super) fn note_response<P: ReplicaProcess<M>>(
+    pub(crate) fn note_response<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         cx: &mut Context<'_, P>,
     ) {
-        let Some(open) = self.open.get_mut(ticket) else {
-            return;
-        };
-        if let Some(path) = self.routes.admission.release(&mut open.pass, ticket, open.origin) {
-            let pass = open.pass;
-            self.note_result(&pass, path, cx);
+        if let Some((room, started)) = self.open.release_room(ticket) {
+            self.note_result(room, started, cx);
         }
     }
 
     #[cold]
     fn note_result_under_load<P: ReplicaProcess<M>>(
         &mut self,
-        pass: &Pass,
-        path: Path,
+        room: Room,
+        started: Time,
         trip_ns: u64,
         cx: &mut Context<'_, P>,
     ) {
-        let slow_ns = self.routes.backlog.slow_ns;
+        let slow_ns = self.timeouts.backlog.slow_ns;
         let stalled = self.stalled(cx);
-        self.routes.backlog.note_work(stalled, trip_ns, cx.now());
+        self.timeouts.backlog.note_work(stalled, trip_ns, cx.now());
 
-        let timeout_ns = nanos(self.routes.timeouts.request_timeout);
-        let is_outlier = pass.started < self.routes.backlog.interrupted_at && trip_ns < timeout_ns;
+        let timeout_ns = nanos(self.timeouts.configured.request_timeout);
+        let is_outlier = started < self.timeouts.backlog.interrupted_at && trip_ns < timeout_ns;
         let target_ns = timeout_ns / 4;
-        let trip = Trip { duration_ns: trip_ns, stalled, slow_ns, target_ns, is_outlier };
-        self.routes.admission.note_trip(pass, path, trip);
+        let trip = Trip { started, duration_ns: trip_ns, stalled, slow_ns, target_ns, is_outlier };
+        self.open.admission.note_trip(room, trip);
 
-        self.note_move(pass.started, cx.now());
-        if path == Path::Propose && self.routes.backlog.notice_at <= cx.now() {
+        self.note_move(started, cx.now());
+        if room.path() == Path::Propose && self.timeouts.backlog.notice_at <= cx.now() {
             let pause_ns = self.open_len() as u64 * NOTICE_PAUSE_NS_PER_REQUEST;
-            self.routes.backlog.notice_at = cx.now().plus_nanos(pause_ns.max(NOTICE_PAUSE_NS_MIN));
+            self.timeouts.backlog.notice_at =
+                cx.now().plus_nanos(pause_ns.max(NOTICE_PAUSE_NS_MIN));
             self.report_progress(cx);
         }
     }
 
-    pub(super) fn note_move(&mut self, started: Time, ended: Time) {
-        let moves = &mut self.routes.backlog.moves;
+    pub(crate) fn note_move(&mut self, started: Time, ended: Time) {
+        let moves = &mut self.timeouts.backlog.moves;
         moves.push(Move { started, ended });
         if moves.0.len() >= MOVES_MAX {
             self.sweep.schedule_now();
@@ -211,8 +210,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Blocks a request, and frees its room here and at the node that has forwarded it.
     pub(crate) fn block<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let new_waiter = self.open.get(ticket).filter(|it| !it.is_waiter()).map(|it| it.origin);
-        self.open.block(ticket);
-        self.note_response(ticket, cx);
+        if let Some((room, started)) = self.open.block(ticket) {
+            self.note_result(room, started, cx);
+        }
 
         if let Some(Origin::Peer(node, attempt)) = new_waiter {
             let notice = ForwardNotice { attempt, kind: NoticeKind::Blocked };
@@ -222,7 +222,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Handles a peer's notice.
     #[cold]
-    pub(super) fn on_notice<P: ReplicaProcess<M>>(
+    pub(crate) fn on_notice<P: ReplicaProcess<M>>(
         &mut self,
         from: NodeId,
         ForwardNotice { attempt, kind }: ForwardNotice,
@@ -235,8 +235,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 let echo = ForwardNotice { attempt, kind: NoticeKind::Echo(sent_at) };
                 self.send(from, Message::Notice(echo), Token::NONE, cx);
             }
-            (NoticeKind::Echo(sent_at), _) if self.routes.sent.is_of_this_incarnation(&attempt) => {
-                self.routes.backlog.echoed_to = self.routes.backlog.echoed_to.max(sent_at);
+            (NoticeKind::Echo(sent_at), _)
+                if self.forwarding.sent.is_of_this_incarnation(&attempt) =>
+            {
+                self.timeouts.backlog.echoed_to = self.timeouts.backlog.echoed_to.max(sent_at);
             }
             (NoticeKind::Progress, Some(started)) => self.note_move(started, cx.now()),
             (NoticeKind::Blocked, Some(_)) => self.on_blocked(attempt.ticket, cx),
@@ -245,12 +247,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Asks the leader for an echo, on behalf of an attempt whose response is overdue.
-    pub(super) fn send_probe<P: ReplicaProcess<M>>(
+    pub(crate) fn send_probe<P: ReplicaProcess<M>>(
         &self,
         attempt: Attempt,
         cx: &mut Context<'_, P>,
     ) {
-        if let Some(leader) = self.routes.sent.receiver() {
+        if let Some(leader) = self.forwarding.sent.receiver() {
             let probe = ForwardNotice { attempt, kind: NoticeKind::Probe(cx.now()) };
             self.send(leader, Message::Notice(probe), Token::NONE, cx);
         }
@@ -259,10 +261,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// When the request of a notice started, if it is still forwarded to that leader.
     fn start_of_forwarded(&self, attempt: Attempt) -> Option<Time> {
         // Before a restart, the same ticket belonged to another request.
-        let is_own = self.routes.sent.is_of_this_incarnation(&attempt);
+        let is_own = self.forwarding.sent.is_of_this_incarnation(&attempt);
         let open = self.open.get(attempt.ticket).filter(|_| is_own)?;
-        let is_current = matches!(open.stage(), Stage::Forwarded(it) if it.term == attempt.term);
-        is_current.then_some(open.pass.started)
+        let is_current = matches!(open.stage(), Stage::Forwarded(it, _) if it.term == attempt.term);
+        is_current.then_some(open.started)
     }
 
     /// Handles the report that a forwarded request has blocked at the leader.

@@ -30,8 +30,15 @@ use transport::NodeId;
 const SMALL_BYTES_MAX: usize = 2 << 10;
 const MEDIUM_BYTES_MAX: usize = 64 << 10;
 
-/// The even classes are the cheap ones.
-const CLASSES: usize = 6;
+/// All classes, in the order in which they get room.
+const CLASSES: [Class; 6] = [
+    Class(Size::Small, Cost::Cheap),
+    Class(Size::Small, Cost::Ordinary),
+    Class(Size::Medium, Cost::Cheap),
+    Class(Size::Medium, Cost::Ordinary),
+    Class(Size::Large, Cost::Cheap),
+    Class(Size::Large, Cost::Ordinary),
+];
 
 /// The least that a request counts. With the default window, four followers then forward no more
 /// requests than their leader accepts.
@@ -41,36 +48,64 @@ const CHARGE_BYTES_MIN: usize = 512;
 const RESERVE_DIVISOR: usize = 8;
 
 /// The peer that has forwarded a request, or `None` for this node's own clients.
-pub(super) type Source = Option<NodeId>;
+pub(crate) type Source = Option<NodeId>;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Window {
-    pub(super) limit: Load,
+    pub(super) limit: Limit,
     /// The sum over the classes.
     in_flight: Load,
     /// The number of requests in all queues.
     waiting: usize,
-    classes: [Class; CLASSES],
+    /// By [`Class::index`].
+    lanes: [Lane; CLASSES.len()],
+}
+
+/// How much may be in flight.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(super) struct Limit {
+    /// `None` if only the bytes are limited.
+    pub(super) requests: Option<usize>,
+    pub(super) bytes: usize,
 }
 
 /// An amount of requests.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub(super) struct Load {
-    pub(super) requests: usize,
-    pub(super) bytes: usize,
+struct Load {
+    requests: usize,
+    bytes: usize,
 }
 
 /// A request's charge against a window.
-#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Charge {
     bytes: u32,
-    class: u8,
+    class: Class,
     /// [`Machine::kind`](crate::Machine::kind), for a request that waits.
     kind: u8,
 }
 
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+struct Class(Size, Cost);
+
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Size {
+    Small,
+    Medium,
+    Large,
+}
+
+/// The time that the machine is expected to need for a command.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) enum Cost {
+    /// So little that only its bytes count.
+    Cheap,
+    Ordinary,
+}
+
+/// The requests of one class.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-struct Class {
+struct Lane {
     in_flight: Load,
     /// The sources that have waiting requests.
     sources: RoundRobin<Source, Queues>,
@@ -100,42 +135,49 @@ struct RoundRobin<K, V> {
 
 /// The waiting request whose turn it is.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Turn {
-    pub(super) ticket: u64,
+pub(crate) struct Turn {
+    pub(crate) ticket: u64,
     /// Whether its queue has rejected a request since it was last empty.
-    pub(super) is_overloaded: bool,
+    pub(crate) is_overloaded: bool,
+}
+
+impl Class {
+    const fn index(self) -> usize {
+        2 * self.0 as usize + self.1 as usize
+    }
 }
 
 impl Charge {
     #[inline]
-    pub(crate) fn new(bytes: usize) -> Self {
-        let size = u8::from(bytes > SMALL_BYTES_MAX) + u8::from(bytes > MEDIUM_BYTES_MAX);
-        let class = 2 * size + 1;
-        Self { bytes: bytes.clamp(CHARGE_BYTES_MIN, u32::MAX as usize) as u32, class, kind: 0 }
+    pub(crate) fn new(bytes: usize, cost: Cost) -> Self {
+        let size = match bytes {
+            ..=SMALL_BYTES_MAX => Size::Small,
+            _ if bytes <= MEDIUM_BYTES_MAX => Size::Medium,
+            _ => Size::Large,
+        };
+        let bytes = bytes.clamp(CHARGE_BYTES_MIN, u32::MAX as usize) as u32;
+        Self { bytes, class: Class(size, cost), kind: 0 }
     }
 
-    /// The charge of a command that takes little time.
-    #[inline]
-    pub(crate) fn cheap(bytes: usize) -> Self {
-        let charge = Self::new(bytes);
-        Self { class: charge.class - 1, ..charge }
-    }
-
-    pub(crate) const fn of_kind(self, kind: u8) -> Self {
+    pub(super) const fn of_kind(self, kind: u8) -> Self {
         Self { kind, ..self }
+    }
+
+    pub(super) const fn is_cheap(self) -> bool {
+        matches!(self.class.1, Cost::Cheap)
     }
 
     /// How many requests it counts as.
     pub(super) const fn requests(self) -> usize {
-        self.class() % 2
+        if self.is_cheap() { 0 } else { 1 }
     }
 
     const fn bytes(self) -> usize {
         self.bytes as usize
     }
 
-    const fn class(self) -> usize {
-        self.class as usize
+    const fn lane(self) -> usize {
+        self.class.index()
     }
 }
 
@@ -153,12 +195,12 @@ impl Load {
     }
 
     #[inline]
-    const fn is_below(self, limit: Self) -> bool {
-        self.requests < limit.requests && self.bytes < limit.bytes
+    fn is_below(self, limit: Limit) -> bool {
+        limit.requests.is_none_or(|max| self.requests < max) && self.bytes < limit.bytes
     }
 }
 
-impl Class {
+impl Lane {
     #[inline]
     fn has_waiting(&self) -> bool {
         !self.sources.members.is_empty()
@@ -177,10 +219,10 @@ impl Window {
     /// Creates a window that limits only the bytes.
     pub(super) fn new(bytes_max: usize) -> Self {
         Self {
-            limit: Load { requests: usize::MAX, bytes: bytes_max },
+            limit: Limit { requests: None, bytes: bytes_max },
             in_flight: Load::default(),
             waiting: 0,
-            classes: Default::default(),
+            lanes: Default::default(),
         }
     }
 
@@ -188,17 +230,17 @@ impl Window {
     #[inline]
     pub(super) const fn enter(&mut self, charge: Charge) {
         self.in_flight.add(charge);
-        self.classes[charge.class()].in_flight.add(charge);
+        self.lanes[charge.lane()].in_flight.add(charge);
     }
 
     #[inline]
     pub(super) const fn leave(&mut self, charge: Charge) {
         self.in_flight.subtract(charge);
-        self.classes[charge.class()].in_flight.subtract(charge);
+        self.lanes[charge.lane()].in_flight.subtract(charge);
     }
 
     pub(super) fn enqueue(&mut self, source: Source, ticket: u64, charge: Charge) {
-        let queues = self.classes[charge.class()].sources.members.entry(source).or_default();
+        let queues = self.lanes[charge.lane()].sources.members.entry(source).or_default();
         let is_new = queues.kinds.members.entry(charge.kind).or_default().tickets.insert(ticket);
         debug_assert!(is_new, "a request waits only once");
         queues.bytes += charge.bytes();
@@ -207,7 +249,7 @@ impl Window {
 
     /// Removes a waiting request.
     pub(super) fn dequeue(&mut self, source: Source, ticket: u64, charge: Charge) {
-        let sources = &mut self.classes[charge.class()].sources.members;
+        let sources = &mut self.lanes[charge.lane()].sources.members;
         let queues = sources.entry(source).or_default();
         let tickets = &mut queues.kinds.members.entry(charge.kind).or_default().tickets;
         let was_waiting = tickets.remove(&ticket);
@@ -225,7 +267,7 @@ impl Window {
 
     /// Records that the queue of a waiting request rejects it.
     pub(super) fn note_overload(&mut self, source: Source, charge: Charge) {
-        if let Some(queues) = self.classes[charge.class()].sources.members.get_mut(&source)
+        if let Some(queues) = self.lanes[charge.lane()].sources.members.get_mut(&source)
             && let Some(queue) = queues.kinds.members.get_mut(&charge.kind)
         {
             queue.is_overloaded = true;
@@ -234,7 +276,7 @@ impl Window {
 
     /// Chooses a waiting request for which there is room. It stays in its queue.
     pub(super) fn next_turn(&mut self) -> Option<Turn> {
-        let queues = self.classes[self.movable_class()?].sources.take_turn()?;
+        let queues = self.lanes[self.movable_class()?.index()].sources.take_turn()?;
         let queue = queues.kinds.take_turn()?;
         Some(Turn { ticket: *queue.tickets.first()?, is_overloaded: queue.is_overloaded })
     }
@@ -243,7 +285,7 @@ impl Window {
     #[inline]
     pub(super) fn admits(&self, charge: Charge) -> bool {
         let is_unloaded = self.waiting == 0 && self.in_flight.is_below(self.limit);
-        is_unloaded || !self.classes[charge.class()].has_waiting() && self.has_room(charge.class())
+        is_unloaded || !self.lanes[charge.lane()].has_waiting() && self.has_room(charge.class)
     }
 
     /// Whether a waiting request can start.
@@ -258,7 +300,7 @@ impl Window {
 
     /// The size of this source's queues in the class of `charge`.
     pub(super) fn waiting_bytes(&self, source: Source, charge: Charge) -> usize {
-        self.classes[charge.class()].sources.members.get(&source).map_or(0, |queues| queues.bytes)
+        self.lanes[charge.lane()].sources.members.get(&source).map_or(0, |queues| queues.bytes)
     }
 
     pub(super) const fn in_flight(&self) -> usize {
@@ -267,26 +309,29 @@ impl Window {
 
     /// The number of requests in flight in the class of `charge`.
     pub(super) const fn in_flight_like(&self, charge: Charge) -> usize {
-        self.classes[charge.class()].in_flight.requests
+        self.lanes[charge.lane()].in_flight.requests
     }
 
     /// The smallest class that has both room and a waiting request.
-    fn movable_class(&self) -> Option<usize> {
-        (0..CLASSES).find(|&class| self.classes[class].has_waiting() && self.has_room(class))
+    fn movable_class(&self) -> Option<Class> {
+        CLASSES
+            .into_iter()
+            .find(|&class| self.lanes[class.index()].has_waiting() && self.has_room(class))
     }
 
-    fn has_room(&self, class: usize) -> bool {
-        let own = self.classes[class].in_flight;
-        let is_within_reserve = own.requests <= self.limit.requests / RESERVE_DIVISOR
-            && own.bytes <= self.limit.bytes / RESERVE_DIVISOR;
+    fn has_room(&self, class: Class) -> bool {
+        let own = self.lanes[class.index()].in_flight;
+        let is_within_reserve =
+            self.limit.requests.is_none_or(|max| own.requests <= max / RESERVE_DIVISOR)
+                && own.bytes <= self.limit.bytes / RESERVE_DIVISOR;
 
-        let counted = &self.classes[..=class];
+        let counted = &self.lanes[..=class.index()];
         let with_smaller = Load {
             requests: counted.iter().map(|it| it.in_flight.requests).sum(),
             bytes: counted.iter().map(|it| it.in_flight.bytes).sum(),
         };
-        let is_cheap = class.is_multiple_of(2);
-        let limit = if is_cheap { Load { requests: usize::MAX, ..self.limit } } else { self.limit };
+        let is_cheap = class.1 == Cost::Cheap;
+        let limit = if is_cheap { Limit { requests: None, ..self.limit } } else { self.limit };
         is_within_reserve || with_smaller.is_below(limit)
     }
 }

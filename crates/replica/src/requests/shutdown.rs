@@ -8,9 +8,8 @@ use alloc::vec::Vec;
 
 use transport::{Context, Process};
 
-use super::Replica;
 use crate::message::Origin;
-use crate::{Event, EventOf, Machine, Refusal, Request};
+use crate::{Event, EventOf, Machine, Refusal, Replica, Request};
 
 impl<M: Machine, W> Replica<M, W> {
     /// Implements [`Process::shut_down`] for a wrapping process, like

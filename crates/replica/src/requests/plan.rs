@@ -1,36 +1,30 @@
-//! The request life cycle: admission, planning, and submission to Raft.
+//! Planning: the leader lets the machine decide how a request is served, and submits it to Raft.
 //!
-//! To *plan* a request is to let the machine decide how it is served. A *sweep* is a pass over all
-//! open requests. It is in `routes`, as are forwarding and the delivery of results.
-//!
-//! | a request is | its [`Stage`] | until | then |
-//! |---|---|---|---|
-//! | parked | `Parked` | a leader is known; a replica without forwarding plans it at once | planned if this node leads, else forwarded |
-//! | held by a leader | `Parked` | a sweep finds that the leader knows the log's cluster version and clocks, that the minimum version is in force, and that its machine keeps up | planned, by ticket: for [`Routed`](crate::Routed), the order of arrival |
-//! | queued by a [`Routed`](crate::Routed) node | `Queued` | its window has room: see `routes::admission` | planned or forwarded; rejected under overload |
-//! | probing | `Parked` | the leader knows whether a cluster change is safe | settling, or completed |
-//! | reading | `Read` | Raft confirms that the state is up to date | the machine reads |
-//! | writing | `Write` | its command is committed and applied | completed with the machine's reply, or blocked |
-//! | settling | `Settle` | a membership change or leadership transfer is complete | completed with the reply of the plan |
-//! | blocked | `Wait` | a command changes the state | planned again |
-//! | blocked | `Wait` | the node loses the leadership | rejected |
+//! | a parked request stays parked while | and is then |
+//! |---|---|
+//! | the leader does not know the log's cluster version and clocks, the minimum version is not in force, or its machine is far behind | planned in the order of the tickets |
+//! | the `planner` probes whether a cluster change is safe | submitted, or completed |
+//! | the leader does not know how far the forwarding node is behind | planned, or returned |
 //!
 //! # State
 //!
-//! Owns none. It changes `open`, takes room in the windows of `routes`, schedules the `sweep`, takes
-//! replies from the `applier`, and reports the end of `alarms`.
+//! Owns the rounds of `reads`. It changes `open`, schedules the `sweep`, takes replies from the
+//! `applier`, and reports the end of `alarms`.
+
+mod reads;
 
 use core::time::Duration;
 
 use raft_core::{Command, Index};
 use transport::{Context, Input, Process, RequestId, Time, Token};
 
-use super::apply::CommandResult;
-use super::{ALARM, Open, Pool, Replica, ReplicaProcess, Stage};
+use super::admission::{Charge, Claim, Cost, Path};
+use super::open::Stage;
 use crate::message::{Origin, Resolution, Wire};
-use crate::routes::{Charge, Path, Resend};
+use crate::replica::{CommandResult, ReplicaProcess};
 use crate::successor::is_responsive;
-use crate::{Event, Machine, Plan, Refusal, Request};
+use crate::{Machine, Plan, Refusal, Replica};
+pub(crate) use reads::ReadRounds;
 
 /// The delay before a leader plans a held or probing request again.
 const REPLAN_DELAY: Duration = Duration::from_millis(5);
@@ -39,72 +33,6 @@ const REPLAN_DELAY: Duration = Duration::from_millis(5);
 const PLANS_MAX: usize = 256;
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Admits or rejects the request of a local client.
-    pub(super) fn on_request<P: ReplicaProcess<M>>(
-        &mut self,
-        request: Request<M::Request>,
-        cx: &mut Context<'_, P>,
-    ) {
-        let is_routed = P::Message::IS_ROUTED;
-        if let Some(refusal) = self.reason_to_reject(request.id, is_routed) {
-            let leader = self.raft.leader();
-            return cx.emit_early(Event::Refused { request, leader, refusal }.into());
-        }
-
-        let Request { id, ask } = request;
-        let ticket = if is_routed { self.open.next_ticket() } else { id.0 };
-        self.admit_as(ticket, Origin::Client(id), ask, cx);
-    }
-
-    fn reason_to_reject(&self, id: RequestId, is_routed: bool) -> Option<Refusal> {
-        // Without routing, Raft bounds the requests that it is given, but it sees no held request.
-        let is_bounded_here = is_routed || self.sweep.holds_requests();
-        if is_bounded_here && self.open.is_full(Pool::Local) {
-            return Some(Refusal::Raft(raft_core::Refusal::Overloaded));
-        }
-
-        // Without routing, the ID becomes the ticket, and Raft's events carry it.
-        if !is_routed && (id >= ALARM || self.open.contains(id.0)) {
-            return Some(Refusal::RepeatedId);
-        }
-        None
-    }
-
-    /// Opens a request under a new ticket, and plans or forwards it.
-    pub(crate) fn admit<P: ReplicaProcess<M>>(
-        &mut self,
-        origin: Origin,
-        ask: M::Request,
-        cx: &mut Context<'_, P>,
-    ) {
-        let ticket = self.open.next_ticket();
-        self.admit_as(ticket, origin, ask, cx);
-    }
-
-    fn admit_as<P: ReplicaProcess<M>>(
-        &mut self,
-        ticket: u64,
-        origin: Origin,
-        ask: M::Request,
-        cx: &mut Context<'_, P>,
-    ) {
-        let timeouts = self.routes.timeouts_of(origin);
-        let resend = match timeouts.resend_interval {
-            Some(interval) if M::is_read(&ask) => Some(Resend::new(interval)),
-            _ => None,
-        };
-        let deadline = if P::Message::IS_ROUTED {
-            let deadline = self.deadline_after(timeouts.request_timeout, cx);
-            self.sweep.schedule_by(deadline.at());
-            Some(deadline)
-        } else {
-            None
-        };
-
-        self.open.insert(ticket, Open::new(origin, ask, deadline, resend));
-        self.route(ticket, cx);
-    }
-
     /// Plans a parked request and executes the plan, unless the request must stay parked.
     pub(crate) fn plan<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let leads = self.leads();
@@ -206,7 +134,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
         };
 
-        self.open.mark_submitted(ticket, stage);
+        self.open.set_stage(ticket, stage);
         self.step_raft(Input::Request(request), cx);
     }
 
@@ -220,24 +148,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         if P::Message::IS_ROUTED {
-            let bytes = command.weight_bytes();
-            let charge = if self.machine.is_cheap(&command) {
-                Charge::cheap(bytes)
-            } else {
-                Charge::new(bytes)
-            };
-            if !self.routes.admission.admits(Path::Propose, charge)
-                && self.defer(ticket, Path::Propose, charge, cx)
-            {
+            let cost = if self.machine.is_cheap(&command) { Cost::Cheap } else { Cost::Ordinary };
+            let claim = Claim::new(Path::Propose, Charge::new(command.weight_bytes(), cost));
+            if !self.may_start(ticket, claim, cx) {
                 return;
             }
-
-            let stalled = self.stalled(cx);
-            if let Some(open) = self.open.mark_submitted(ticket, Stage::Write) {
-                self.routes.admission.start_proposed(&mut open.pass, charge, cx.now(), stalled);
-            }
+            self.open.start(ticket, claim, cx.now(), self.stalled(cx), Stage::Write);
         } else {
-            self.open.mark_submitted(ticket, Stage::Write);
+            self.open.set_stage(ticket, Stage::Write(None));
         }
 
         if self.leads() {
@@ -263,7 +181,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Plans blocked requests again after the state has changed, a bounded number in each step.
-    pub(super) fn replan_blocked<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(crate) fn replan_blocked<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         for _ in 0..PLANS_MAX {
             let Some(ticket) = self.open.blocked.next() else {
                 return;
@@ -278,7 +196,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ///
     /// Raft emits a committed batch in the same step as the outcomes of its proposals, and before
     /// them. So the machine's reply is at hand, unless a snapshot has replaced the entry.
-    pub(super) fn on_executed<P: ReplicaProcess<M>>(
+    pub(crate) fn on_executed<P: ReplicaProcess<M>>(
         &mut self,
         id: RequestId,
         index: Option<Index>,

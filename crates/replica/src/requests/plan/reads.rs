@@ -23,9 +23,10 @@ use core::mem;
 use raft_core::{Event, Index, Request};
 use transport::{Context, Input, NodeId, Token};
 
-use super::{ROUND, Replica, ReplicaProcess, Stage};
 use crate::message::{Resolution, Wire};
-use crate::{Machine, Refusal};
+use crate::replica::{ROUND, ReplicaProcess};
+use crate::requests::open::Stage;
+use crate::{Machine, Refusal, Replica};
 
 /// The tickets of the batched reads. A ticket stays here even if its request times out.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -36,29 +37,34 @@ pub(crate) struct ReadRounds {
     queued: Vec<u64>,
 }
 
-impl ReadRounds {
-    /// Removes the reads whose round has not begun.
-    pub(crate) fn take_queued(&mut self) -> Vec<u64> {
-        mem::take(&mut self.queued)
-    }
-}
-
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Serves a parked or forwarded request from this node's state, after the next round.
+    /// Serves a parked request from this node's state, after the next round.
     pub(crate) fn join_read_round<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         cx: &mut Context<'_, P>,
     ) {
-        let is_open = self.open.mark_submitted(ticket, Stage::Read).is_some();
+        let is_open = self.open.set_stage(ticket, Stage::Read).is_some();
         if is_open {
             self.reads.queued.push(ticket);
             self.start_read_round(cx);
         }
     }
 
+    /// Parks the reads whose round has not begun, after a leader change. A deposed leader planned
+    /// them with a stale state and clock, so they could see a lease that has expired.
+    pub(crate) fn park_queued_reads(&mut self) {
+        // With follower reads, the machine must tolerate a stale plan anyway.
+        if self.forwarding.reads_locally {
+            return;
+        }
+        for ticket in mem::take(&mut self.reads.queued) {
+            self.open.park(ticket);
+        }
+    }
+
     /// Issues one Raft read for all queued reads, unless a round is in flight.
-    pub(super) fn start_read_round<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(crate) fn start_read_round<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let ReadRounds { in_flight, queued } = &mut self.reads;
         if in_flight.is_empty() && !queued.is_empty() {
             mem::swap(in_flight, queued);
@@ -68,7 +74,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Serves the reads of the round that Raft has confirmed at `index`, until the step should
     /// yield.
-    pub(super) fn serve_read_round<P: ReplicaProcess<M>>(
+    pub(crate) fn serve_read_round<P: ReplicaProcess<M>>(
         &mut self,
         index: Index,
         after: Token,
@@ -92,7 +98,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Ends the round that Raft has rejected.
-    pub(super) fn reject_read_round<P: ReplicaProcess<M>>(
+    pub(crate) fn reject_read_round<P: ReplicaProcess<M>>(
         &mut self,
         refusal: Refusal,
         leader: Option<NodeId>,

@@ -26,10 +26,11 @@ use raft_core::Message::{CatchUpChunk, InstallSnapshot};
 use raft_core::status::Distance;
 use transport::{Context, Time, Token};
 
-use super::RETRY_DELAY;
-use super::admission::Pace;
 use crate::message::{Attempt, Origin, Resolution, Wire};
-use crate::replica::{ReplicaProcess, Stage};
+use crate::replica::ReplicaProcess;
+use crate::requests::RETRY_DELAY;
+use crate::requests::admission::Pace;
+use crate::requests::open::Stage;
 use crate::{Machine, Replica};
 
 /// The time between a response `Behind` and the next request.
@@ -37,7 +38,7 @@ const PROBE_PAUSE: Duration = Duration::from_millis(50);
 
 /// The leader's latest verdict that this node is behind.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) struct CatchUp {
+pub(crate) struct CatchUp {
     term: u64,
     /// The number of the last attempt before the first such verdict.
     attempts: u64,
@@ -65,7 +66,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         else {
             return false;
         };
-        match self.raft.distance_of(node, self.routes.window_bytes) {
+        match self.raft.distance_of(node, self.forwarding.window_bytes) {
             Some(Distance::Applying) if self.has_unapplied_entries() => return false,
             Some(Distance::Near) | None => {
                 if command.is_none() && self.raft.has_unsent_entries(node) {
@@ -85,37 +86,37 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Records the leader's verdict that this node is behind.
     #[cold]
-    pub(super) fn note_behind(&mut self, attempt: &Attempt, now: Time) {
+    pub(crate) fn note_behind(&mut self, attempt: &Attempt, now: Time) {
         if attempt.term == self.raft.term().0 {
             let paused_until = now + PROBE_PAUSE;
-            let earlier = self.routes.catch_up.filter(|it| it.term == attempt.term);
-            let attempts = earlier.map_or(self.routes.sent.attempts(), |it| it.attempts);
-            self.routes.catch_up = Some(CatchUp { term: attempt.term, attempts, paused_until });
+            let earlier = self.forwarding.catch_up.filter(|it| it.term == attempt.term);
+            let attempts = earlier.map_or(self.forwarding.sent.attempts(), |it| it.attempts);
+            self.forwarding.catch_up = Some(CatchUp { term: attempt.term, attempts, paused_until });
         }
     }
 
     /// Records that the leader has accepted an attempt.
     #[inline]
-    pub(super) fn note_accepted(&mut self, attempt: &Attempt) {
-        self.routes.catch_up.take_if(|it| it.precedes(attempt));
+    pub(crate) fn note_accepted(&mut self, attempt: &Attempt) {
+        self.forwarding.catch_up.take_if(|it| it.precedes(attempt));
     }
 
     /// Sets the pace at which this node forwards requests.
     #[inline]
     pub(crate) fn update_pace(&mut self, now: Time) {
-        let may_be_behind = self.routes.catch_up.is_some()
-            || self.routes.results.awaited_since().is_some()
+        let may_be_behind = self.forwarding.catch_up.is_some()
+            || self.results.awaited_since().is_some()
             || self.is_recovering();
-        self.routes.admission.pace = if may_be_behind { self.pace(now) } else { Pace::Full };
+        self.open.admission.pace = if may_be_behind { self.pace(now) } else { Pace::Full };
     }
 
     #[cold]
     fn pace(&mut self, now: Time) -> Pace {
-        self.routes.catch_up.take_if(|it| it.term < self.raft.term().0);
-        let wait_max = self.routes.timeouts.request_timeout / 2;
-        let is_late = self.routes.results.awaited_since().is_some_and(|it| it + wait_max < now);
+        self.forwarding.catch_up.take_if(|it| it.term < self.raft.term().0);
+        let wait_max = self.timeouts.configured.request_timeout / 2;
+        let is_late = self.results.awaited_since().is_some_and(|it| it + wait_max < now);
 
-        match self.routes.catch_up {
+        match self.forwarding.catch_up {
             _ if is_late || self.is_recovering() => Pace::Paused,
             Some(CatchUp { paused_until, .. }) if now < paused_until => {
                 self.sweep.schedule_by(paused_until);
@@ -129,7 +130,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Whether a message would complete a snapshot that may skip the entry of a write. Its sender
     /// repeats it.
     #[inline]
-    pub(super) fn postpones(&self, message: &raft_core::Message<M::Command>, now: Time) -> bool {
+    pub(crate) fn postpones(&self, message: &raft_core::Message<M::Command>, now: Time) -> bool {
         matches!(
             message,
             InstallSnapshot { is_last: true, .. } | CatchUpChunk { is_last: true, .. }
@@ -138,12 +139,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     #[cold]
     fn expects_entries(&self, now: Time) -> bool {
-        let is_probe = |attempt| self.routes.catch_up.is_some_and(|it| it.precedes(attempt));
+        let is_probe = |attempt| self.forwarding.catch_up.is_some_and(|it| it.precedes(attempt));
         let mut writes = self.open.iter().filter(|it| !M::is_read(&it.ask) && !it.is_waiter());
         self.is_advancing(now)
             && writes.any(|open| match open.stage() {
-                Stage::Forwarded(attempt) => !is_probe(attempt),
-                stage => matches!(stage, Stage::Committed),
+                Stage::Forwarded(attempt, _) => !is_probe(attempt),
+                stage => matches!(stage, Stage::Committed(_)),
             })
     }
 }

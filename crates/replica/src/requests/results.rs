@@ -16,7 +16,9 @@
 //!
 //! # State
 //!
-//! Owns [`Results`]. It also completes requests in `open`, and tells Raft of commits.
+//! Owns [`Results`]. It also completes requests in `open`.
+
+mod tags;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -24,10 +26,13 @@ use alloc::vec::Vec;
 use raft_core::{Command, Index, Position, Raft};
 use transport::{Context, NodeId, Time, Token};
 
-use super::tags::Tags;
+use super::admission::Room;
+use super::open::{OpenRequests, Stage};
 use crate::message::{Origin, Resolution, Tag, Wire};
-use crate::replica::{OpenRequests, ReplicaProcess, Stage};
+use crate::replica::ReplicaProcess;
 use crate::{Machine, Replica};
+pub(crate) use tags::TAG_BYTES_MAX;
+use tags::Tags;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Results {
@@ -60,7 +65,7 @@ impl Results {
         let mut waiting = Vec::new();
         for (id, position) in raft.proposals_after(previous) {
             if let Some(open) = open.get(id.0)
-                && let (Origin::Peer(node, attempt), Stage::Write) = (open.origin, open.stage())
+                && let (Origin::Peer(node, attempt), Stage::Write(_)) = (open.origin, open.stage())
             {
                 let (incarnation, ticket) = (attempt.incarnation, attempt.ticket);
                 self.tags.insert(Tag { position, node, incarnation, ticket });
@@ -75,16 +80,16 @@ impl Results {
 
     /// Since when the oldest position has been awaited.
     #[inline]
-    pub(super) fn awaited_since(&self) -> Option<Time> {
+    pub(crate) fn awaited_since(&self) -> Option<Time> {
         self.awaited.front().map(|awaited| awaited.since)
     }
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Keeps the tags that a peer has sent.
-    pub(super) fn keep_tags(&mut self, tags: &[Tag]) {
-        let (id, incarnation) = (self.raft.config().id(), self.routes.sent.incarnation());
-        let results = &mut self.routes.results;
+    pub(crate) fn keep_tags(&mut self, tags: &[Tag]) {
+        let (id, incarnation) = (self.raft.config().id(), self.forwarding.sent.incarnation());
+        let results = &mut self.results;
         for &tag in tags {
             results.tags.insert(tag);
             if tag.node == id && tag.incarnation == incarnation {
@@ -98,11 +103,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// that is applied.
     #[inline]
     pub(crate) fn take_request_at(&mut self, position: Position) -> Option<u64> {
-        self.routes
-            .results
-            .own
-            .take_up_to(position)
-            .filter(|&ticket| self.open.get(ticket).is_some())
+        self.results.own.take_up_to(position).filter(|&ticket| self.open.get(ticket).is_some())
     }
 
     /// The position that the leader names to the source of a request, if that computes the result.
@@ -115,40 +116,42 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.is_known_member(node).then(|| self.applied_position())
     }
 
-    pub(super) fn is_known_member(&self, node: NodeId) -> bool {
+    pub(crate) fn is_known_member(&self, node: NodeId) -> bool {
         self.raft.members().is_some_and(|all| all.is_voter(node) || all.learners().contains(&node))
     }
 
     /// Lets a forwarded request wait in `stage` until this node has applied a committed entry.
-    pub(super) fn await_state<P: ReplicaProcess<M>>(
+    pub(crate) fn await_state<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         index: Index,
-        stage: Stage<M::Reply>,
+        stage: fn(Option<Room>) -> Stage<M::Reply>,
         cx: &Context<'_, P>,
     ) {
         if let Some(open) = self.open.get_mut(ticket)
             && open.mark_confirmed(stage)
         {
-            self.routes.results.awaited.push_back(Awaited { index, ticket, since: cx.now() });
+            self.results.awaited.push_back(Awaited { index, ticket, since: cx.now() });
         }
     }
 
     /// Whether the state has reached the oldest awaited position.
     #[inline]
     pub(crate) fn has_local_results(&self) -> bool {
-        self.routes.results.awaited.front().is_some_and(|it| self.has_applied(it.index))
+        self.results.awaited.front().is_some_and(|it| self.has_applied(it.index))
     }
 
     /// Ends the requests whose positions the state has reached, until the step should yield.
     pub(crate) fn serve_local_results<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         while self.has_local_results()
-            && let Some(Awaited { ticket, .. }) = self.routes.results.awaited.pop_front()
+            && let Some(Awaited { ticket, .. }) = self.results.awaited.pop_front()
         {
             match self.open.get(ticket).map(|open| open.stage()) {
-                Some(Stage::Readable) => self.serve_read(ticket, Token::NONE, cx),
+                Some(Stage::Readable(_)) => self.serve_read(ticket, Token::NONE, cx),
                 // A snapshot has replaced the entry, or it came without its tag.
-                Some(Stage::Committed) => self.finish(ticket, Resolution::Unknown, Token::NONE, cx),
+                Some(Stage::Committed(_)) => {
+                    self.finish(ticket, Resolution::Unknown, Token::NONE, cx)
+                }
                 _ => continue,
             }
             if cx.should_yield() {
