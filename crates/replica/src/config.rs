@@ -149,7 +149,8 @@ impl<M> Config<M> {
     /// Sets how many bytes of requests a follower has in flight. A leader has
     /// half as much again in its log. Further requests wait, and are rejected under
     /// [overload](crate::docs::guide#overload). One request of any size always fits. A follower that
-    /// lacks more than a window of committed entries is [behind](crate::docs::guide#results).
+    /// lacks more committed entries than the leader's log may hold is
+    /// [behind](crate::docs::guide#results).
     ///
     /// A link should carry the window in a quarter of the request timeout. Raise it for long, fast
     /// links: a follower forwards one window in two round trips. Keep it below an eighth of the

@@ -73,7 +73,7 @@ fn position(node: &mut Client) -> io::Result<String> {
     loop {
         let before = applied(node)?;
         match node.request_text(&["CLUSTER", "POSITION"]) {
-            Err(error) if error.to_string().contains("TRYAGAIN") && applied(node)? != before => {}
+            Err(error) if Code::of(&error) == Some(Code::TryAgain) && applied(node)? != before => {}
             result => return result,
         }
     }

@@ -83,7 +83,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
             open: OpenRequests::new(config.requests_max, config.window_bytes),
             reads: ReadRounds::default(),
-            forwarding: Forwarding::new(reads_locally, config.window_bytes),
+            forwarding: Forwarding::new(reads_locally),
             results: Results::default(),
             timeouts: Timeouts::new(timeouts),
             sweep: Sweep::default(),

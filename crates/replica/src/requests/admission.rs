@@ -271,6 +271,10 @@ impl Admission {
         self.window(Path::Forward).waiting() + self.window(Path::Propose).waiting()
     }
 
+    pub(crate) const fn leader_window_bytes(&self) -> usize {
+        self.window(Path::Propose).limit.bytes
+    }
+
     /// Whether no request waits or counts as in flight.
     pub(crate) fn is_idle(&self) -> bool {
         self.windows.iter().all(|window| window.waiting() + window.in_flight() == 0)

@@ -49,8 +49,6 @@ pub(crate) struct Forwarding<W> {
     link_limits: Unhashed<Option<Limits<W>>>,
     /// Present while the leader considers this node to be behind.
     catch_up: Option<CatchUp>,
-    /// [`Config::window_bytes`](crate::Config::window_bytes).
-    window_bytes: usize,
     pub(super) transfer: Unhashed<Option<Transfer>>,
 }
 
@@ -63,14 +61,13 @@ pub(super) struct Transfer {
 }
 
 impl<W> Forwarding<W> {
-    pub(crate) fn new(reads_locally: bool, window_bytes: usize) -> Self {
+    pub(crate) fn new(reads_locally: bool) -> Self {
         Self {
             reads_locally,
             sent: Sent::default(),
             received: Received::default(),
             link_limits: Unhashed::new(None),
             catch_up: None,
-            window_bytes,
             transfer: Unhashed::default(),
         }
     }

@@ -23,6 +23,7 @@ use core::time::Duration;
 use transport::Time;
 
 use super::admission::{Admission, Claim, Path, Room, Source};
+use super::plan::PlanState;
 use super::timeouts::{Deadline, Resend};
 use crate::message::{Attempt, Origin};
 use blocked::Blocked;
@@ -60,6 +61,9 @@ pub(crate) struct Open<Q, R> {
     pub(crate) started: Time,
     /// Whether it was repeated after an attempt that may have been executed.
     pub(crate) has_unsettled_attempt: bool,
+    /// Whether it was accepted from a peer that is behind, and so may miss its entry.
+    pub(super) needs_reply: bool,
+    pub(super) plan_state: PlanState,
     /// Whether it has ever blocked, here or at the leader.
     is_waiter: bool,
     stage: Stage<R>,
@@ -156,6 +160,8 @@ impl<Q, R> Open<Q, R> {
             resend,
             started: Time::ZERO,
             has_unsettled_attempt: false,
+            needs_reply: false,
+            plan_state: PlanState::Unchecked,
             is_waiter: false,
             stage: Stage::Parked(Reservation::None),
         }

@@ -6,6 +6,9 @@
 //! | the `planner` probes whether a cluster change is safe | submitted, or completed |
 //! | the leader does not know how far the forwarding node is behind | planned, or returned |
 //!
+//! A follower may acknowledge a write before the leader has applied it. A read or a reply that is
+//! planned meanwhile is *provisional*: the request waits for a read round, and is then planned again.
+//!
 //! # State
 //!
 //! Owns the rounds of `reads`. It changes `open`, schedules the `sweep`, takes replies from the
@@ -31,6 +34,16 @@ const REPLAN_DELAY: Duration = Duration::from_millis(5);
 
 /// The number of blocked requests that one step plans again.
 const PLANS_MAX: usize = 256;
+
+/// Whether the leader's state had every write that was acknowledged before a request arrived.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+pub(crate) enum PlanState {
+    Unchecked,
+    /// It may have lacked one, so the request waits for a read round.
+    Provisional,
+    /// That round has ended.
+    Current,
+}
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Plans a parked request and executes the plan, unless the request must stay parked.
@@ -71,6 +84,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                         is_live => is_live.map(|_| Plan::Change(members, reply)),
                     }
                 }
+                Plan::Read | Plan::Answer(_)
+                    if leads
+                        && self.may_lack_acknowledged()
+                        && open.plan_state != PlanState::Current =>
+                {
+                    self.set_plan_state(ticket, PlanState::Provisional);
+                    Some(Plan::Read)
+                }
                 plan => Some(plan),
             },
         };
@@ -79,6 +100,34 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(plan) => self.execute_plan(ticket, plan, now, cx),
             None => self.sweep.schedule_by(cx.now() + REPLAN_DELAY),
         }
+    }
+
+    /// Whether a peer may have applied and acknowledged an entry that this node has yet to apply.
+    #[inline]
+    fn may_lack_acknowledged(&self) -> bool {
+        self.has_unapplied_entries()
+            && self.results.tags.newest().is_some_and(|index| !self.has_applied(index))
+    }
+
+    fn set_plan_state(&mut self, ticket: u64, plan_state: PlanState) {
+        if let Some(open) = self.open.get_mut(ticket) {
+            open.plan_state = plan_state;
+        }
+    }
+
+    /// Plans a provisional read again after its round. Parks it unless it is still a read, and returns
+    /// whether it is.
+    #[cold]
+    fn confirm_read<P: Process>(&mut self, ticket: u64, cx: &Context<'_, P>) -> bool {
+        self.set_plan_state(ticket, PlanState::Current);
+        let plan =
+            self.open.get(ticket).map(|it| self.machine.plan(&it.ask, self.time(cx), &self.raft));
+        let is_read = self.leads() && matches!(plan, Some(Plan::Read));
+        if !is_read {
+            self.open.park(ticket);
+            self.sweep.schedule_now();
+        }
+        is_read
     }
 
     /// Whether a leader must not plan requests yet. `now` is the log time.
@@ -208,7 +257,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return self.alarms.note_ended(id);
         };
 
-        let (is_waiter, origin) = (open.is_waiter(), open.origin);
+        let (is_waiter, origin, needs_reply) = (open.is_waiter(), open.origin, open.needs_reply);
         let resolution = match open.take_planned_reply() {
             Some(reply) => Resolution::Done(reply),
             None => match index.and_then(|index| self.applier.take_result(index)) {
@@ -216,7 +265,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     if is_waiter {
                         self.open.blocked.start_over();
                     }
-                    self.position_for(origin).map_or(Resolution::Done(reply), Resolution::Committed)
+                    let position = self.position_for(origin).filter(|_| !needs_reply);
+                    position.map_or(Resolution::Done(reply), Resolution::Committed)
                 }
                 Some(CommandResult::Blocked) => {
                     self.block_or_reject(ticket, after, cx);

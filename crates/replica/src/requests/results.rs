@@ -6,8 +6,9 @@
 //! | the leader responds with a committed position | the node commits it, and the request waits for it |
 //! | the state reaches that position | a read is served; a write that is still open ends as unknown |
 //!
-//! So a write needs no response, and survives a change of leader. Only two kinds of replies cross a
-//! link: those that the leader has planned, and those for a node that is no longer a member.
+//! So a write needs no response, and survives a change of leader. A reply crosses a link only if the
+//! leader has planned it, or if its node may never get the entry: one that is no longer a member, or one
+//! that is behind and has sent a follow-up or its address.
 //!
 //! # Invariant
 //!

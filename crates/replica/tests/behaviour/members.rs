@@ -208,7 +208,7 @@ fn removal_without_live_majority_is_rejected() {
 fn lagging_voter_does_not_count_as_live() {
     let mut test = Test::new();
     let has_entries_for_three = |to, message: &MessageOf<Counter>| {
-        let Message::Raft(raft_core::Message::Append { entries, .. }) = message else {
+        let Some(raft_core::Message::Append { entries, .. }) = message.raft() else {
             return false;
         };
         to == THREE && !entries.is_empty()

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use raft_core::Index;
-use replica::{Config, Event, Message, MessageOf, Refusal, Routed};
+use raft_core::{Index, Raft};
+use replica::{Config, Event, Machine, Message, MessageOf, Plan, Refusal, Routed};
 use testkit::load::table::Row;
 use testkit::load::{Ended, Entry, Hardware, Load, Outcome, Testbed, Work};
 use transport::cluster::Cluster;
@@ -345,4 +345,70 @@ fn read_waits_for_state_of_its_node() {
 
     cluster.run(SECOND).unwrap();
     assert_eq!(replies(&cluster, follower), [1]);
+}
+
+/// A flag. A request without a new value gets a planned reply with the current one.
+#[derive(Clone, Default)]
+struct Flag(bool);
+
+/// After this command, Raft delivers no further one in the same step.
+#[derive(Clone)]
+struct SlowWrite(bool);
+
+impl raft_core::Command for SlowWrite {
+    fn is_slow(&self) -> bool {
+        true
+    }
+}
+
+impl Machine for Flag {
+    type Request = Option<bool>;
+    type Command = SlowWrite;
+    type Reply = bool;
+
+    fn plan(&self, write: &Option<bool>, _: Time, _: &Raft<SlowWrite>) -> Plan<Self> {
+        write.map_or(Plan::Answer(self.0), |value| Plan::Write(SlowWrite(value)))
+    }
+    fn apply(&mut self, _: Index, write: &SlowWrite) -> Option<bool> {
+        self.0 = write.0;
+        Some(self.0)
+    }
+    fn read(&self, _: &Option<bool>) -> bool {
+        unreachable!("no request is planned as a read")
+    }
+    fn snapshot(&self) -> Vec<SlowWrite> {
+        vec![SlowWrite(self.0)]
+    }
+    fn clear(&mut self) {
+        self.0 = false;
+    }
+}
+
+#[test]
+fn plan_sees_write_that_follower_has_acknowledged() {
+    let [leader, follower, _] = IDS;
+    let config = |id| Config::new(raft_core::Config::new(id, IDS).unwrap(), Flag::default());
+    let mut cluster = Cluster::<Routed<Flag>>::new(IDS, config).start().unwrap();
+    cluster.wake(leader).unwrap();
+    cluster.settle().unwrap();
+    let submit = |cluster: &mut Cluster<Routed<Flag>>, node, id, ask| {
+        cluster.request(node, replica::Request { id: RequestId(id), ask }).unwrap();
+    };
+
+    // The leader commits both writes at once, and applies only the first. Its heartbeats would now let
+    // the follower acknowledge the second.
+    submit(&mut cluster, follower, 1, Some(false));
+    submit(&mut cluster, follower, 2, Some(true));
+    (0..2).for_each(|_| cluster.deliver(0).unwrap());
+    cluster.flush().unwrap();
+    let commit =
+        |cluster: &Cluster<Routed<Flag>>| cluster.running(leader).unwrap().raft().commit_index();
+    while commit(&cluster) < Index(3) {
+        cluster.deliver(0).unwrap();
+    }
+    assert!(!cluster.running(leader).unwrap().machine().0);
+
+    submit(&mut cluster, leader, 3, None);
+    cluster.settle().unwrap();
+    assert!(cluster.events(leader).contains(&Event::Done { id: RequestId(3), reply: true }));
 }

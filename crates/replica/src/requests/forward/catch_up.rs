@@ -6,7 +6,7 @@
 //!
 //! | the follower | the leader | its [`Pace`] |
 //! |---|---|---|
-//! | lacks at most a window of committed entries | accepts its requests | full |
+//! | lacks at most the leader's window of committed entries | accepts its requests | full |
 //! | is being probed, or begins to catch up | holds them | unchanged |
 //! | lacks more, needs a snapshot, or reports a backlog (`lag`) while the leader has applied its log | responds with `Behind` | paused for [`PROBE_PAUSE`], and then single until a request is accepted |
 //! | replays its log, loads a snapshot, or has awaited a position for half a timeout | | paused |
@@ -66,7 +66,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         else {
             return false;
         };
-        match self.raft.distance_of(node, self.forwarding.window_bytes) {
+        match self.raft.distance_of(node, self.open.admission.leader_window_bytes()) {
             Some(Distance::Applying) if self.has_unapplied_entries() => return false,
             Some(Distance::Near) | None => {
                 if command.is_none() && self.raft.has_unsent_entries(node) {
@@ -75,7 +75,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 return false;
             }
             // The leader may need the address to reach that node.
-            _ if M::is_follow_up(ask) || command.is_some_and(M::records_address) => return false,
+            _ if M::is_follow_up(ask) || command.is_some_and(M::records_address) => {
+                self.open.get_mut(ticket).into_iter().for_each(|open| open.needs_reply = true);
+                return false;
+            }
             Some(Distance::Unknown) => self.sweep.schedule_by(cx.now() + RETRY_DELAY),
             Some(Distance::Applying | Distance::Far) => {
                 self.complete(ticket, Resolution::Behind, Token::NONE, cx)
@@ -140,10 +143,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     #[cold]
     fn expects_entries(&self, now: Time) -> bool {
         let is_probe = |attempt| self.forwarding.catch_up.is_some_and(|it| it.precedes(attempt));
-        let mut writes = self.open.iter().filter(|it| !M::is_read(&it.ask) && !it.is_waiter());
+        let mut writes = self.open.iter().filter(|it| !M::is_read(&it.ask));
         self.is_advancing(now)
             && writes.any(|open| match open.stage() {
-                Stage::Forwarded(attempt, _) => !is_probe(attempt),
+                Stage::Forwarded(attempt, _) => !is_probe(attempt) && !open.is_waiter(),
                 stage => matches!(stage, Stage::Committed(_)),
             })
     }

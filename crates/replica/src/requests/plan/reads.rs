@@ -23,6 +23,7 @@ use core::mem;
 use raft_core::{Event, Index, Request};
 use transport::{Context, Input, NodeId, Token};
 
+use super::PlanState;
 use crate::message::{Resolution, Wire};
 use crate::replica::{ROUND, ReplicaProcess};
 use crate::requests::open::Stage;
@@ -117,6 +118,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
+        let is_provisional =
+            self.open.get(ticket).is_some_and(|it| it.plan_state == PlanState::Provisional);
+        if is_provisional && !self.confirm_read(ticket, cx) {
+            return;
+        }
         if let Some(open) = self.open.get(ticket) {
             let resolution = match self.position_for(open.origin) {
                 Some(position) => Resolution::Readable(position),

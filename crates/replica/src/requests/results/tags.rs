@@ -17,7 +17,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use raft_core::Message::{Append, CatchUpReply};
-use raft_core::Position;
+use raft_core::{Index, Position};
 
 use crate::Message;
 use crate::message::{Tag, Tagged};
@@ -53,6 +53,11 @@ impl Tags {
             }
         }
         None
+    }
+
+    /// The index of the newest tagged entry.
+    pub(crate) fn newest(&self) -> Option<Index> {
+        self.0.back().map(|tag| tag.position.index)
     }
 
     /// Adds the tags of its entries to a message.
@@ -94,7 +99,7 @@ impl Tags {
 
 #[cfg(test)]
 mod tests {
-    use raft_core::{Index, Term};
+    use raft_core::Term;
     use transport::NodeId;
 
     use super::*;
