@@ -81,9 +81,11 @@ fn diverged_leader_is_fenced_until_repaired() {
     expect(&healthy, || cluster.ctl(&["status", "--compare"]));
 
     cluster.tamper(2, "9000");
-    expect(&[":9000"], || {
-        cluster.ctl(&["transfer", "2"]) + &cluster.node(1).request("INCRBY balance 0")
+    expect(&["node 2 leads", ":9000"], || {
+        cluster.ctl(&["transfer", "2"]) + &cluster.node(2).request("INCRBY balance 0")
     });
+    // Each node replies from its own state.
+    assert_eq!(cluster.node(1).request("INCRBY balance 0"), ":1000");
     expect(&["diverged from the majority at entry", "exit code 1"], || {
         cluster.ctl(&["status", "--compare"])
     });

@@ -47,6 +47,7 @@ impl Process for Probe {
     type Record = u8;
 
     const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
+    const REWRITES_LOG: bool = true;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Start | Input::Request(_) = input {
@@ -76,6 +77,10 @@ impl Process for Probe {
 
     fn message_weight_bytes(_: &u8) -> Option<usize> {
         Some(1_000)
+    }
+
+    fn is_bulk(_: &u8) -> bool {
+        true
     }
 
     fn shut_down(&mut self, queued: Vec<NodeId>, cx: &mut Context<'_, Self>) {
@@ -189,8 +194,10 @@ fn forwarded<W: Recover>(
     for effect in iter::from_fn(|| driver.next_effect().unwrap()) {
         if let Effect::Send { message, .. } = effect {
             weights.extend(W::message_weight_bytes(&message));
+            check("is_bulk", W::is_bulk(&message));
         }
     }
+    check("REWRITES_LOG", W::REWRITES_LOG);
     check("message_weight_bytes", weights.iter().any(|bytes| (1_000..1_100).contains(bytes)));
 
     let events = driver.shut_down(vec![request(ID)], Time::ZERO).events;
@@ -226,14 +233,20 @@ fn every_wrapper_forwards_every_provided_item() {
 
     let all = provided_items();
     assert_eq!(forwarded::<Journaled<Probe>>(identity, identity), all);
+
+    // A rewrite of the log would lose the records of the other wrappers.
+    let all = &all - &["REWRITES_LOG"].into();
     assert_eq!(forwarded::<Traced<Probe>>(traced, identity), all);
-    assert_eq!(forwarded::<Fifo<Probe>>(fifo, identity), all);
-    assert_eq!(forwarded::<Snapshotting<Probe>>(snapshots, SnapshotRequest::Process), all);
     assert_eq!(forwarded::<Restored<Probe>>(restored, identity), all);
     assert_eq!(forwarded::<CheckedRestore<Probe>>(checked, identity), all);
-    assert_eq!(forwarded::<Stack>(stack, SnapshotRequest::Process), all);
+
+    // These need their messages in order.
+    let ordered = &all - &["is_bulk"].into();
+    assert_eq!(forwarded::<Fifo<Probe>>(fifo, identity), ordered);
+    assert_eq!(forwarded::<Snapshotting<Probe>>(snapshots, SnapshotRequest::Process), ordered);
+    assert_eq!(forwarded::<Stack>(stack, SnapshotRequest::Process), ordered);
     let fresh = |probe| Topology::all_pairs([ID]).fresh(ID, probe);
-    assert_eq!(forwarded::<Checkpointed<Probe>>(fresh, SnapshotRequest::Process), all);
+    assert_eq!(forwarded::<Checkpointed<Probe>>(fresh, SnapshotRequest::Process), ordered);
 
     // Groups have no common membership, and keep their live records in memory anyway.
     let per_group =

@@ -100,7 +100,6 @@ pub(super) struct Model {
     /// Whether the faults have ended, and the repairs have not begun.
     pub(super) is_under_load: bool,
     has_small_limit: bool,
-    has_tiny_window: bool,
     pub(super) stability: Stability,
     pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
@@ -166,7 +165,6 @@ impl Model {
             interactions: Interactions::default(),
             is_under_load: false,
             has_small_limit: features.large_values,
-            has_tiny_window: features.window_bytes.is_some(),
             stability: Stability::default(),
             progress: SortedMap::new(),
             last_commit: Time::ZERO,
@@ -429,7 +427,7 @@ impl Model {
                 let is_oversized =
                     self.has_small_limit && tracked.calls.bytes_len() > COMMAND_BYTES_MAX;
                 // A request that has timed out in a queue has not reached the check of its size.
-                let has_waited = self.has_tiny_window && tracked.sent + QUEUE_WAIT_MIN <= now;
+                let has_waited = tracked.sent + QUEUE_WAIT_MIN <= now;
                 if refusal == Refusal::Overloaded && is_oversized && !has_waited {
                     return Err(
                         tracked.violation("retry", "is too large, but gets a retryable error")
