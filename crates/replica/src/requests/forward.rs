@@ -216,11 +216,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let stage = |room| Stage::Forwarded(attempt, room);
         self.open.start(ticket, claim, cx.now(), Duration::ZERO, stage);
         let forwarded = self.open.admission.forwarded(claim);
-        let is_bulk = Unhashed::new(traffic::is_bulk(bytes, forwarded));
+        let priority = Unhashed::new(traffic::priority(bytes, forwarded));
         self.restart_resend(ticket, cx);
 
         let forward =
-            Message::Forward(Forward { purpose: Purpose::Request(attempt), ask, is_bulk });
+            Message::Forward(Forward { purpose: Purpose::Request(attempt), ask, priority });
         let bound = bytes.saturating_add(ATTEMPT_BYTES_MAX);
         if let Err(refusal) = self.send_checked(leader, forward, bound, Token::NONE, cx) {
             let resolution = Resolution::Refused(Refusal::Raft(refusal), Some(leader));

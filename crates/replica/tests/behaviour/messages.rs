@@ -1,4 +1,4 @@
-//! Messages: their bytes and their descriptions.
+//! Messages: their bytes, their descriptions, and their priorities.
 
 use std::time::Duration;
 
@@ -58,6 +58,18 @@ fn messages_keep_their_format() {
         assert_eq!(Routed::<Queue>::message(&message), description);
         assert_eq!(encode(&message), bytes);
     }
+}
+
+#[test]
+fn flood_is_bulk_even_if_messages_are_not_measured() {
+    let mut cluster = start_cluster();
+    let members = cluster.process(LEADER).unwrap().raft().members().unwrap().clone();
+    // Each of these weighs 1 KiB.
+    for id in 0..300 {
+        cluster.request(FOLLOWER, request(id, Op::Members(members.clone().into()))).unwrap();
+    }
+    let sent = cluster.take(FOLLOWER, LEADER);
+    assert_eq!(sent.iter().position(Message::is_bulk), Some(256));
 }
 
 #[test]

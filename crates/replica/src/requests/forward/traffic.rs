@@ -5,19 +5,20 @@
 //! it causes an election.
 
 use super::copies::MISSING_MAX;
+use crate::message::Priority;
 use crate::requests::admission::Forwarded;
 
 /// The ordinary traffic that may be ahead of a heartbeat: 21 ms at 100 Mbit/s.
 const BURST_BYTES: usize = 256 << 10;
 
-/// The largest ordinary message: 64 KiB, and the headers around it.
-const ORDINARY_BYTES_MAX: usize = 65 << 10;
-
-/// Whether a request of `bytes` is bulk, while these requests are in flight with it.
+/// The priority of a request of `bytes`, which is 0 if the environment does not measure it, while
+/// these requests are in flight with it.
 #[inline]
-pub(crate) const fn is_bulk(bytes: usize, forwarded: Forwarded) -> bool {
+pub(crate) fn priority(bytes: usize, forwarded: Forwarded) -> Priority {
+    let bytes_max = (BURST_BYTES / forwarded.in_class.max(1)).min(Priority::ORDINARY_BYTES_MAX);
     // The leader would drop a request as a copy if it were overtaken with so many others.
-    forwarded.total >= MISSING_MAX
-        || bytes > ORDINARY_BYTES_MAX
-        || bytes * forwarded.in_class > BURST_BYTES
+    if forwarded.total >= MISSING_MAX || bytes > bytes_max {
+        return Priority::Bulk;
+    }
+    Priority::OrdinaryUpTo(bytes_max as u32)
 }
