@@ -63,7 +63,6 @@ fn leader_changes_with_busy_machines() {
 #[test]
 fn replies_of_former_leader_are_awaited() {
     let mut testbed = Testbed::new(Counters::default(), Hardware::lan(3, 100));
-    // They take 3 s on the link.
     testbed.burst(Work::Write { bytes: 20, reply_bytes: 100_000 }, Entry::Follower, 375);
     testbed.offer(&[], SECOND / 10);
     testbed.burst(Work::Transfer(testbed.nodes(Entry::Followers)[1]), Entry::Leader, 1);

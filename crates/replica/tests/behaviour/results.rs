@@ -7,7 +7,6 @@ use replica::{Config, Event, Machine, Message, MessageOf, Plan, Refusal, Routed}
 use testkit::load::table::Row;
 use testkit::load::{Ended, Entry, Hardware, Load, Outcome, Testbed, Work};
 use transport::cluster::Cluster;
-use transport::codec::{Bincode, Codec};
 use transport::{
     Context, FinalEvent, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
 };
@@ -252,7 +251,7 @@ fn full_append_fits_with_its_tags() {
     cluster.flush().unwrap();
 
     let appends = cluster.wire.iter().filter(|it| matches!(it.message, Message::Tagged(_)));
-    let fits = |message| Bincode.encode(message, &mut Vec::new(), MESSAGE_BYTES_MAX).is_ok();
+    let fits = |message| serde_json::to_vec(message).unwrap().len() <= MESSAGE_BYTES_MAX;
     let fitting: Vec<bool> = appends.map(|it| fits(&it.message)).collect();
     assert!(!fitting.is_empty() && !fitting.contains(&false), "{fitting:?}");
 

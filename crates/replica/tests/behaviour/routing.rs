@@ -98,7 +98,7 @@ fn duplicate_from_earlier_term_is_ignored() {
     cluster.settle().unwrap();
 
     // Rejecting the duplicate would make the sender retry a write that was already executed.
-    cluster.step(leader, Input::Message { from: first, message: copy }).unwrap();
+    assert_eq!(cluster.inject(leader, first, copy).unwrap(), []);
     cluster.run(Duration::from_secs(2)).unwrap();
     assert_eq!(cluster.process(leader).unwrap().machine().numbers(), [7]);
 }
