@@ -100,7 +100,7 @@ pub(crate) struct Room {
     busy_ns: u64,
 }
 
-/// What decides about a request that does not fit into its window.
+/// The traits of a request that does not fit into its window.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Applicant {
     pub(crate) source: Source,

@@ -106,7 +106,7 @@ pub(crate) enum Stage<R> {
     Wait,
 }
 
-/// What lets a parked request start without a wait.
+/// The right of a parked request to start without a wait.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Reservation {
     None,
