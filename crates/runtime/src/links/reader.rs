@@ -20,6 +20,10 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
+    pub(crate) const fn has_unread_bytes(&self) -> bool {
+        self.consumed < self.buffer.len()
+    }
+
     /// Decodes the next value with `decode`, which also returns the remaining bytes. Returns `None`
     /// if more data is needed.
     pub(crate) fn take<T>(
@@ -27,7 +31,6 @@ impl Reader {
         decode: impl FnOnce(&[u8]) -> Result<(T, &[u8]), FrameError>,
     ) -> Result<Option<T>, FrameError> {
         let unread = &self.buffer[self.consumed..];
-        // Fast path: every round polls all connections, and most of them are idle.
         if unread.is_empty() {
             return Ok(None);
         }
