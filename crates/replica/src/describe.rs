@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use raft_core::Raft;
 use transport::{Describe, FinalEvent, RequestId, Summary};
 
-use crate::message::{Answer, Attempt, Forward, ForwardNotice, Purpose, Tagged, Wire};
+use crate::message::{Answer, Attempt, Forward, ForwardNotice, Purpose, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
 impl<M, W> Describe for Replica<M, W>
@@ -17,11 +17,12 @@ where
 {
     fn message(message: &W) -> String {
         match message.clone().receive() {
-            Message::Raft(message) | Message::Tagged(Tagged { message, .. }) => {
-                Raft::message(&message)
-            }
+            Message::Raft(message) => Raft::message(&message),
+            Message::Tagged(tagged) => Raft::message(&tagged.message),
             Message::Forward(Forward { purpose, ask, .. }) => match purpose {
-                Purpose::Request(attempt) => format!("Forward {} {ask:?}", attempt_id(attempt)),
+                Purpose::Request(attempt) | Purpose::RequestForReply(attempt) => {
+                    format!("Forward {} {ask:?}", attempt_id(attempt))
+                }
                 Purpose::Note => format!("Note {ask:?}"),
             },
             Message::Answer(Answer { attempt, outcome }) => {

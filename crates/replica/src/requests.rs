@@ -95,7 +95,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let Request { id, ask } = request;
         let ticket = if is_routed { self.open.next_ticket() } else { id.0 };
-        self.admit_as(ticket, Origin::Client(id), ask, cx);
+        self.admit_as(ticket, Origin::Client(id), ask, false, cx);
     }
 
     fn reason_to_reject(&self, id: RequestId, is_routed: bool) -> Option<Refusal> {
@@ -117,10 +117,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         &mut self,
         origin: Origin,
         ask: M::Request,
+        needs_reply: bool,
         cx: &mut Context<'_, P>,
     ) {
         let ticket = self.open.next_ticket();
-        self.admit_as(ticket, origin, ask, cx);
+        self.admit_as(ticket, origin, ask, needs_reply, cx);
     }
 
     fn admit_as<P: ReplicaProcess<M>>(
@@ -128,6 +129,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         ticket: u64,
         origin: Origin,
         ask: M::Request,
+        needs_reply: bool,
         cx: &mut Context<'_, P>,
     ) {
         let timeouts = self.timeouts.of(origin);
@@ -143,7 +145,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             None
         };
 
-        self.open.insert(ticket, Open::new(origin, ask, deadline, resend));
+        self.open.insert(ticket, Open::new(origin, ask, deadline, resend, needs_reply));
         self.route(ticket, cx);
     }
 

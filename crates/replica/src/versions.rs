@@ -171,7 +171,7 @@ impl<M: Machine, W> Replica<M, W> {
         };
 
         if let Some(ask) = M::version_request(step) {
-            self.admit(Origin::Own, ask, cx);
+            self.admit(Origin::Own, ask, false, cx);
         }
     }
 

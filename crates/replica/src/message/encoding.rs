@@ -3,6 +3,7 @@
 //! Bincode identifies a variant by its position, and messages can be stored. So only append
 //! variants, and never change a field.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use raft_core::Command;
@@ -20,6 +21,7 @@ enum Encoded<M, Q, A, T> {
     Note(Q),
     Notice(ForwardNotice),
     Tagged(M, T),
+    ForwardForReply(Request<Q>),
 }
 
 #[derive(Deserialize, Serialize)]
@@ -36,11 +38,14 @@ impl<C: Serialize, Q: Serialize, R: Serialize> Serialize for Message<C, Q, R> {
             Self::Raft(message) => Encoded::Raft(message),
             Self::Forward(Forward { purpose, ask, .. }) => match *purpose {
                 Purpose::Request(attempt) => Encoded::Forward(Request { attempt, ask }),
+                Purpose::RequestForReply(attempt) => {
+                    Encoded::ForwardForReply(Request { attempt, ask })
+                }
                 Purpose::Note => Encoded::Note(ask),
             },
             Self::Answer(answer) => Encoded::Answer(answer),
             Self::Notice(notice) => Encoded::Notice(*notice),
-            Self::Tagged(Tagged { message, tags }) => Encoded::Tagged(message, tags),
+            Self::Tagged(tagged) => Encoded::Tagged(&tagged.message, &tagged.tags),
         };
         encoded.serialize(serializer)
     }
@@ -61,10 +66,13 @@ where
             Encoded::Forward(Request { attempt, ask }) => {
                 Self::Forward(Forward::new(Purpose::Request(attempt), ask))
             }
+            Encoded::ForwardForReply(Request { attempt, ask }) => {
+                Self::Forward(Forward::new(Purpose::RequestForReply(attempt), ask))
+            }
             Encoded::Answer(answer) => Self::Answer(answer),
             Encoded::Note(content) => Self::Forward(Forward::note(content)),
             Encoded::Notice(notice) => Self::Notice(notice),
-            Encoded::Tagged(message, tags) => Self::Tagged(Tagged { message, tags }),
+            Encoded::Tagged(message, tags) => Self::Tagged(Box::new(Tagged { message, tags })),
         })
     }
 }

@@ -7,7 +7,7 @@
 use transport::{Context, Input, NodeId};
 
 use super::{Replica, ReplicaProcess};
-use crate::message::{MessageOf, Purpose, Tagged, Wire};
+use crate::message::{MessageOf, Purpose, Wire};
 use crate::{Forward, Machine, Message};
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
@@ -19,12 +19,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         match message {
             Message::Raft(message) => self.on_raft_message(from, message, cx),
-            Message::Tagged(Tagged { message, tags }) => {
-                self.keep_tags(&tags);
-                self.on_raft_message(from, message, cx);
+            Message::Tagged(tagged) => {
+                self.keep_tags(&tagged.tags);
+                self.on_raft_message(from, tagged.message, cx);
             }
             Message::Forward(Forward { purpose, ask, .. }) => match purpose {
-                Purpose::Request(attempt) => self.on_forward(from, attempt, ask, cx),
+                Purpose::Request(attempt) | Purpose::RequestForReply(attempt) => {
+                    let needs_reply = matches!(purpose, Purpose::RequestForReply(_));
+                    self.on_forward(from, attempt, ask, needs_reply, cx);
+                }
                 Purpose::Note => {}
             },
             Message::Notice(notice) => self.on_notice(from, notice, cx),

@@ -117,6 +117,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         from: NodeId,
         attempt: Attempt,
         ask: M::Request,
+        needs_reply: bool,
         cx: &mut Context<'_, P>,
     ) {
         // A copy gets no response: the first one may be executed, so `NotTaken` could be untrue.
@@ -126,7 +127,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let leads_that_term = self.leads() && self.raft.term().0 == attempt.term;
         if leads_that_term && !self.open.is_full(Pool::Peers) {
-            return self.admit(Origin::Peer(from, attempt), ask, cx);
+            return self.admit(Origin::Peer(from, attempt), ask, needs_reply, cx);
         }
         self.note_late_forward(cx.now());
         let response = Answer { attempt, outcome: Resolution::NotTaken };
@@ -219,8 +220,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let priority = Unhashed::new(traffic::priority(bytes, forwarded));
         self.restart_resend(ticket, cx);
 
-        let forward =
-            Message::Forward(Forward { purpose: Purpose::Request(attempt), ask, priority });
+        let purpose = if self.asks_for_replies(cx) {
+            Purpose::RequestForReply(attempt)
+        } else {
+            Purpose::Request(attempt)
+        };
+        let forward = Message::Forward(Forward { purpose, ask, priority });
         let bound = bytes.saturating_add(ATTEMPT_BYTES_MAX);
         if let Err(refusal) = self.send_checked(leader, forward, bound, Token::NONE, cx) {
             let resolution = Resolution::Refused(Refusal::Raft(refusal), Some(leader));

@@ -61,7 +61,7 @@ pub(crate) struct Open<Q, R> {
     pub(crate) started: Time,
     /// Whether it was repeated after an attempt that may have been executed.
     pub(crate) has_unsettled_attempt: bool,
-    /// Whether it was accepted from a peer that is behind, and so may miss its entry.
+    /// Whether it comes from a peer that may be unable to compute the reply.
     pub(super) needs_reply: bool,
     pub(super) plan_state: PlanState,
     /// Whether it has ever blocked, here or at the leader.
@@ -152,6 +152,7 @@ impl<Q, R> Open<Q, R> {
         ask: Q,
         deadline: Option<Deadline>,
         resend: Option<Resend>,
+        needs_reply: bool,
     ) -> Self {
         Self {
             origin,
@@ -160,7 +161,7 @@ impl<Q, R> Open<Q, R> {
             resend,
             started: Time::ZERO,
             has_unsettled_attempt: false,
-            needs_reply: false,
+            needs_reply,
             plan_state: PlanState::Unchecked,
             is_waiter: false,
             stage: Stage::Parked(Reservation::None),

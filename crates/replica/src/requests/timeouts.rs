@@ -197,11 +197,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Stage::Forwarded(attempt, _) = *open.stage() else {
             return None;
         };
-        let due = timeout_due(open, view).into_iter().chain(resend_due(open, view)).min()?;
+        // Without an advance since its start, a copy is more useful than a probe.
+        let resend_due = resend_due(open, view).filter(|_| view.advanced_at > open.started);
+        let due = timeout_due(open, view).into_iter().chain(resend_due).min()?;
         let is_unexplained = self.timeouts.backlog.echoed_to < due && due <= now;
-        let is_link_busy = view.advanced_at > open.started && self.is_advancing(now);
         // The leader may seem lost, if an append takes longer than the election timeout.
-        (attempt.term == view.term && is_unexplained && is_link_busy).then_some(attempt)
+        (attempt.term == view.term && is_unexplained && self.is_advancing(now)).then_some(attempt)
     }
 
     /// Checks one request, in a sweep that began with `view`.
@@ -215,7 +216,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let leads = self.leads();
         let leader = self.raft.leader();
         let has_reached_term = self.has_reached_term();
-        let is_behind = view.path == Some(Path::Forward) && self.open.admission.pace != Pace::Full;
+        // The leader may seem lost, if an append takes longer than the election timeout.
+        let may_have_leader = leader.is_some() || self.is_advancing(now);
+        let is_behind = may_have_leader && !leads && self.open.admission.pace != Pace::Full;
         let is_draining = self.open.admission.is_draining;
         let Some(open) = self.open.get_mut(ticket) else {
             return;
@@ -251,7 +254,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             {
                 Resolution::Unknown
             }
-            Stage::Queued(_) if is_late && leader.is_some() => {
+            Stage::Queued(_) if is_late && may_have_leader => {
                 return self.reject_waiting(ticket, cx);
             }
             Stage::Queued(_) if is_draining && open.may_be_turned_away() => {

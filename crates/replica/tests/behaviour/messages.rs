@@ -34,7 +34,7 @@ fn start_cluster() -> Cluster<Routed<Queue>> {
 /// Peers and stored snapshots have these bytes. Never change them.
 #[test]
 fn messages_keep_their_format() {
-    assert_variants::<MessageOf<Queue>>("Raft Forward Answer Note Notice Tagged");
+    assert_variants::<MessageOf<Queue>>("Raft Forward Answer Note Notice Tagged ForwardForReply");
 
     let messages: [(&[u8], &str); 9] = [
         (&[1, 5, 6, 7, 8, 0, 9], "Forward #7@5 (incarnation 6, ticket 8) Push(9)"),

@@ -7,9 +7,10 @@
 //! | the follower | the leader | its [`Pace`] |
 //! |---|---|---|
 //! | lacks at most the leader's window of committed entries | accepts its requests | full |
-//! | is being probed, or begins to catch up | holds them | unchanged |
+//! | is being probed, or begins to catch up | holds them, for up to half a timeout | unchanged |
 //! | lacks more, needs a snapshot, or reports a backlog (`lag`) while the leader has applied its log | responds with `Behind` | paused for [`PROBE_PAUSE`], and then single until a request is accepted |
 //! | replays its log, loads a snapshot, or has awaited a position for half a timeout | | paused |
+//! | has a full disk, and so may get no entries | accepts its requests, and sends their replies | full |
 //!
 //! A follower that falls behind may still have accepted writes. The leader has sent their entries,
 //! but a snapshot can overtake those on the link. So the follower does not complete a snapshot until
@@ -24,13 +25,13 @@ use core::time::Duration;
 
 use raft_core::Message::{CatchUpChunk, InstallSnapshot};
 use raft_core::status::Distance;
-use transport::{Context, Time, Token};
+use transport::{Context, Process, Time, Token};
 
 use crate::message::{Attempt, Origin, Resolution, Wire};
 use crate::replica::ReplicaProcess;
 use crate::requests::RETRY_DELAY;
 use crate::requests::admission::Pace;
-use crate::requests::open::Stage;
+use crate::requests::open::{Open, Stage};
 use crate::{Machine, Replica};
 
 /// The time between a response `Behind` and the next request.
@@ -61,8 +62,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         command: Option<&M::Command>,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        let Some((Origin::Peer(node, _), ask)) =
-            self.open.get(ticket).map(|it| (it.origin, &it.ask))
+        let Some(open @ &Open { origin: Origin::Peer(node, _), needs_reply: false, .. }) =
+            self.open.get(ticket)
         else {
             return false;
         };
@@ -75,14 +76,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 return false;
             }
             // The leader may need the address to reach that node.
-            _ if M::is_follow_up(ask) || command.is_some_and(M::records_address) => {
+            _ if M::is_follow_up(&open.ask) || command.is_some_and(M::records_address) => {
                 self.open.get_mut(ticket).into_iter().for_each(|open| open.needs_reply = true);
                 return false;
             }
-            Some(Distance::Unknown) => self.sweep.schedule_by(cx.now() + RETRY_DELAY),
-            Some(Distance::Applying | Distance::Far) => {
-                self.complete(ticket, Resolution::Behind, Token::NONE, cx)
+            Some(Distance::Unknown) if open.deadline.is_some_and(|it| it.is_fresh(cx.now())) => {
+                self.sweep.schedule_by(cx.now() + RETRY_DELAY);
             }
+            Some(_) => self.complete(ticket, Resolution::Behind, Token::NONE, cx),
         }
         true
     }
@@ -104,13 +105,21 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.forwarding.catch_up.take_if(|it| it.precedes(attempt));
     }
 
+    /// Whether this node asks the leader for the replies to its requests. With follower reads, the
+    /// machine may rely on its own state after a reply.
+    #[inline]
+    pub(crate) fn asks_for_replies<P: Process>(&self, cx: &Context<'_, P>) -> bool {
+        cx.is_disk_full() && !self.forwarding.reads_locally
+    }
+
     /// Sets the pace at which this node forwards requests.
     #[inline]
-    pub(crate) fn update_pace(&mut self, now: Time) {
+    pub(crate) fn update_pace<P: Process>(&mut self, cx: &Context<'_, P>) {
         let may_be_behind = self.forwarding.catch_up.is_some()
             || self.results.awaited_since().is_some()
             || self.is_recovering();
-        self.open.admission.pace = if may_be_behind { self.pace(now) } else { Pace::Full };
+        let may_be_behind = may_be_behind && !self.asks_for_replies(cx);
+        self.open.admission.pace = if may_be_behind { self.pace(cx.now()) } else { Pace::Full };
     }
 
     #[cold]
@@ -143,9 +152,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     #[cold]
     fn expects_entries(&self, now: Time) -> bool {
         let is_probe = |attempt| self.forwarding.catch_up.is_some_and(|it| it.precedes(attempt));
-        let mut writes = self.open.iter().filter(|it| !M::is_read(&it.ask));
         self.is_advancing(now)
-            && writes.any(|open| match open.stage() {
+            && self.open.iter().any(|open| match open.stage() {
                 Stage::Forwarded(attempt, _) => !is_probe(attempt) && !open.is_waiter(),
                 stage => matches!(stage, Stage::Committed(_)),
             })

@@ -124,7 +124,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         }
         if let Some(open) = self.open.get(ticket) {
-            let resolution = match self.position_for(open.origin) {
+            let resolution = match self.position_for(open.origin).filter(|_| !open.needs_reply) {
                 Some(position) => Resolution::Readable(position),
                 None => Resolution::Done(self.machine.read(&open.ask)),
             };

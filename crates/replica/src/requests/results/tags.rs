@@ -13,6 +13,7 @@
 //!
 //! Owns [`Tags`], and changes nothing else.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -75,7 +76,7 @@ impl Tags {
                 tags.extend(self.0.range(first..self.first_from(at(batch.last().next()))));
             }
             if !tags.is_empty() {
-                return Message::Tagged(Tagged { message, tags });
+                return Message::Tagged(Box::new(Tagged { message, tags }));
             }
         }
         Message::Raft(message)

@@ -127,6 +127,11 @@ impl Deadline {
         self.at
     }
 
+    /// Whether more than half of the timeout is left.
+    pub(crate) fn is_fresh(self, now: Time) -> bool {
+        now.plus_nanos(self.half_timeout_ns()) < self.at
+    }
+
     /// The length of a grace period.
     pub(crate) const fn half_timeout_ns(self) -> u64 {
         self.timeout_ns / 2

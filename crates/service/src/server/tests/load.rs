@@ -133,6 +133,14 @@ fn leader_changes_under_overload() {
 }
 
 #[test]
+fn slower_follower_ends_no_write_as_unknown() {
+    for slow_rate in [10, 50] {
+        let row = Row { hardware: Hardware::lan(3, 100), bytes: 100_000, entry: Entry::Leader };
+        assert_eq!(row.outpace_follower::<Counters>(slow_rate, 200), Ok(()), "{slow_rate} Mbit/s");
+    }
+}
+
+#[test]
 fn drain_rejects_waiting_writes_and_completes_started_ones() {
     for node in [IDS[0], IDS[1]] {
         let mut test = Test::led_by_first(|id| {
