@@ -90,6 +90,8 @@ pub(crate) struct View {
     path: Option<Path>,
     /// Whether committed entries wait for the machine.
     is_applying: bool,
+    /// Whether this node must catch up before requests can start. Its long steps then extend no wait.
+    is_catching_up: bool,
     /// When this node last advanced: see [`Replica::advanced_at`].
     advanced_at: Time,
     /// Whether the leadership was transferred within the last half of a timeout.
@@ -170,6 +172,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             term: self.raft.term().0,
             path: self.path(),
             is_applying: self.has_unapplied_entries(),
+            is_catching_up: self.is_recovering() || self.open.admission.pace != Pace::Full,
             advanced_at: self.advanced_at(cx.now()),
             follows_transfer: self
                 .forwarding
@@ -319,6 +322,7 @@ fn postpone_timers<Q, R>(open: &mut Open<Q, R>, moves: &Moves) {
 pub(crate) fn timeout_due<Q, R>(open: &Open<Q, R>, view: View) -> Option<Time> {
     let mut deadline = open.deadline?;
     let has_grace = match open.stage() {
+        Stage::Parked(_) | Stage::Queued(_) if view.is_catching_up => return Some(deadline.at()),
         Stage::Queued(_) => return Some(deadline.due_in_queue(view.stall, view.extension_max)),
         // A sweep shortens the wait for a former leader. A successor can seem lost for a moment,
         // because its appends share the link with the requests that it had forwarded.

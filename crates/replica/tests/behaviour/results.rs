@@ -139,6 +139,23 @@ fn follower_that_catches_up_loses_no_job() {
     }
 }
 
+#[test]
+fn long_catch_up_extends_no_wait() {
+    let hardware = Hardware { apply_time: Duration::from_millis(50), ..Hardware::lan(3, 100) };
+    let mut testbed = Testbed::new(Counters::default(), hardware);
+    let follower = testbed.nodes(Entry::Follower)[0];
+    testbed.links().partition(&[follower]);
+    testbed.offer(&[load(Work::write(100), Entry::Leader, 15)], 20 * SECOND);
+    testbed.links().heal();
+    testbed.offer(&[], 4 * SECOND);
+
+    testbed.burst(JOB, Entry::Follower, 1);
+    assert_eq!(results(&mut testbed, JOB), 0);
+    let job = testbed.ended.iter().find(|it| it.work == JOB).unwrap();
+    assert_eq!(job.outcome, Outcome::Overloaded);
+    assert!(job.latency() < 4 * SECOND + SECOND / 5, "{job:?}");
+}
+
 /// The follower's acknowledgements stop, as they do while its disk stalls.
 #[test]
 fn follower_that_acknowledges_nothing_loses_no_job() {

@@ -6,7 +6,7 @@
 //! steps, and is postponed by its increase. For a deadline, that extension is limited to twice the
 //! step limit, and ends once the request waits for a former leader. A request that waits for room
 //! gets none for long steps in which other requests keep completing, or a slow machine would never
-//! reject its excess.
+//! reject its excess. Nor does it get any while its node catches up: its client would resend it.
 //!
 //! A request in flight also has a *grace period* of half its timeout: from its start, and from each
 //! move of the `backlog` ahead of it. That ends if its leader is lost. If that leader is replaced, as
