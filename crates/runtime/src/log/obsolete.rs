@@ -4,7 +4,7 @@
 //! |---|---|
 //! | is the intact segment | becomes the spare, or is removed |
 //! | is a partial copy of it, or a stray | is removed |
-//! | is foreign | stays, and is reported |
+//! | is foreign, or a stray of another node or cluster | stays, and is reported |
 //! | is in use | is *deferred*: this table applies again a second later |
 //! | cannot be inspected, because of an I/O error | is left to the next start |
 //!
@@ -19,6 +19,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::time::{Duration, Instant};
 
+use super::format::{SEGMENT_HEADER_BYTES, SegmentHeader};
 use super::{Condition, Log, segment_name};
 use crate::data_directory::FileId;
 use crate::in_use::InUse;
@@ -97,10 +98,22 @@ impl Log {
     fn remove_stray(&self, sequence: u64, id: Option<FileId>) -> io::Result<()> {
         let name = segment_name(sequence);
         let found = self.dir.file_id(&name);
-        if found.is_some() && found != id {
+        let is_replaced = found.is_some() && found != id;
+        if is_replaced || self.has_other_owner(&name)? {
             self.needed.report_spared(sequence);
             return Ok(());
         }
         self.dir.remove_if_present(&name)
+    }
+
+    /// Whether the file's header names another node or cluster. A header that is lost or damaged
+    /// proves nothing: a rewrite leaves such segments of this log behind.
+    fn has_other_owner(&self, name: &str) -> io::Result<bool> {
+        let mut header = [0; SEGMENT_HEADER_BYTES];
+        match self.dir.read_at(name, 0, &mut header) {
+            Ok(()) => Ok(SegmentHeader::decode(&header).is_ok_and(|it| it.owner != self.owner)),
+            Err(error) if InUse::of(&error).is_some() => Err(error),
+            Err(_) => Ok(false),
+        }
     }
 }

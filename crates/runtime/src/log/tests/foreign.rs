@@ -1,4 +1,4 @@
-//! Files that appear under a running log: copies of its own segments, and those of another log.
+//! Files that appear beside a log: copies of its own segments, and those of another log.
 
 use super::rewrite::{REWRITE, rewrite, running};
 use super::*;
@@ -88,5 +88,27 @@ fn new_segment_waits_until_foreign_file_is_gone() {
         assert_eq!(log.append(&mut rewrite).unwrap(), Some(Token(*REWRITE.end())));
         assert!(!log.is_disk_full());
         assert_eq!(open(&disk).unwrap().1, expected(REWRITE));
+    }
+}
+
+#[test]
+fn start_removes_only_strays_of_its_owner() {
+    let name = segment_name(1);
+    let other_node = Owner { node: NodeId(2), ..owner() };
+    let other_cluster = Owner { cluster: "other".into(), ..owner() };
+
+    for (writer, is_kept) in [(owner(), false), (other_node, true), (other_cluster, true)] {
+        let source = new_disk();
+        let (mut log, _) = Log::open(Arc::new(source.clone()), writer, SEGMENT_BYTES).unwrap();
+        log.append(&mut frames(1..=5, None)).unwrap();
+
+        let (disk, mut log) = running(40);
+        log.append(&mut frames([41], Some(41))).unwrap();
+        disk.move_in(&name, &source.bytes(&name));
+
+        let (log, records) = open(&disk).unwrap();
+        assert_eq!(records, expected([41]));
+        assert_eq!(disk.read(&name).ok(), is_kept.then(|| source.bytes(&name)));
+        assert_eq!(log.needed.take_spared(), is_kept.then_some(1));
     }
 }
