@@ -120,6 +120,9 @@ pub struct Serve {
     /// [default: the advertised address]
     #[arg(long, value_name = "HOST[:PORT]", conflicts_with = "local")]
     listen: Option<String>,
+    /// With --join, an older form of --advertise, which does not show host names to clients.
+    #[arg(long, value_name = "HOST:PORT", requires = "join")]
+    address: Option<String>,
     /// The ID of the existing cluster, from `ctl status`. The node then never founds a cluster,
     /// and joins no other. Set it on every node after the first start.
     #[arg(long, value_name = "ID", value_parser = identity::parse)]

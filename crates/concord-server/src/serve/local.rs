@@ -176,7 +176,7 @@ mod tests {
 
     /// The options that the supervisor uses itself, or that have no effect on loopback addresses or
     /// without `--join`.
-    const CONSUMED: [&str; 5] = ["local", "port", "config", "open", "joined"];
+    const CONSUMED: [&str; 6] = ["local", "port", "config", "open", "address", "joined"];
 
     #[test]
     fn each_option_is_forwarded_consumed_or_rejected() {

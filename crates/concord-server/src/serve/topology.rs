@@ -126,7 +126,7 @@ impl Serve {
             default = Some(local).filter(|local| !member::is_wildcard(local));
         }
 
-        let Some(text) = &self.advertise else {
+        let Some(text) = self.advertise.as_ref().or(self.address.as_ref()) else {
             return default.map_or_else(|| member::option("--port", id, "127.0.0.1", ports), Ok);
         };
         let own = member::option("--advertise", id, text, ports)?;

@@ -56,6 +56,19 @@ fn join_waits_for_contact() {
     two.wait("is a member", Node::log);
 }
 
+/// The recovery advice of earlier releases printed this option, and a joined node keeps its command.
+#[test]
+fn join_accepts_address_option() {
+    let site = Site::new();
+    let _one = site.single(&[]);
+    let [data, _, contact] = options(&site, 2, site.ports[0]);
+    let address = format!("--address=127.0.0.1:{}", site.ports[1]);
+
+    let two = site.serve("2", site.ports[1], &[&data, &address, &contact], &[]);
+    two.wait("is a member", Node::log);
+    two.wait("PONG", |node| node.request("PING"));
+}
+
 #[test]
 fn join_without_password_exits() {
     let site = Site::new();
