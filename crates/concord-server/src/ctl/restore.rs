@@ -47,7 +47,8 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
 
     client.extend_timeouts().map_err(file_error)?;
     load::enter_as_guest(client).map_err(file_error)?;
-    let marker = client.request_text(&["GET", Restore::MARKER]).map_err(file_error)?;
+    // The first election of a new cluster can outlast the timeout of a command.
+    let marker = request_with_retries(client, &["GET", Restore::MARKER]).map_err(file_error)?;
     admit(client, &marker, &backup.verified).map_err(|error| BadInput::at("restore", error))?;
     let restore = scan.finish(!marker.is_empty());
     let limit_bytes = client.memory_limit().map_err(file_error)?;
@@ -60,7 +61,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
         BadInput::at(file.display(), format_args!("{error}\n{hint}"))
     })?;
 
-    let keys = client.request_text(&["DBSIZE"]).map_err(file_error)?;
+    let keys = request_with_retries(client, &["DBSIZE"]).map_err(file_error)?;
     say!("{}: {keys} keys", file.display());
     backup.verified.warn_if_partial(file);
     if backup.verified.marker.is_some() {
@@ -74,7 +75,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
 /// Checks that the cluster is empty, or has an interrupted restore of this backup.
 fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<()> {
     if marker.is_empty() {
-        let keys = client.request_text(&["DBSIZE"])?;
+        let keys = request_with_retries(client, &["DBSIZE"])?;
         if keys != "0" {
             return Err(Error::other(format!(
                 "the cluster has {keys} keys; delete them first, with FLUSHALL at the node of --server"

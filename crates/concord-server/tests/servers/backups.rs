@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{Client, Node, Outcome, SERVER, Site, wait_for};
+use crate::harness::{Client, Node, Outcome, SERVER, Site, ctl, wait_for};
 
 /// A cluster of one node, at the newest cluster version.
 struct Store {
@@ -154,6 +154,19 @@ fn full_cluster_restores_under_same_memory_limit() {
         store.shell("ctl restore full").expect(0, &[&restored]);
     }
     assert!(store.node.request("INFO").contains("evicted_keys:0\r"));
+}
+
+#[test]
+fn restore_waits_for_slow_first_election() {
+    let mut source = Store::start(&[]);
+    source.fill(3);
+    source.shell("ctl backup file").expect(0, &[]);
+    let file = source.site.path().join("file");
+
+    let site = Site::new();
+    let node = site.single(&["--election-timeout", "5s"]);
+    node.wait("PONG", |node| node.request("PING"));
+    ctl(site.ports[0], &["restore", file.to_str().expect("UTF-8")]).expect(0, &["3 keys"]);
 }
 
 #[test]
