@@ -307,6 +307,40 @@ fn stateful_set_upgrades_after_stalled_rollout() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn restore_script_replaces_volume_only_with_whole_archive() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let [volume, archive] = ["volume", "volume.tar"].map(|name| directory.path().join(name));
+    let run = |variable, input: &[u8]| {
+        fs::write(&archive, input).expect("a file");
+        let script = files::upgrade_script(variable).replace("cd /data", "cd volume");
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &script]).current_dir(&directory);
+        shell.stdin(File::open(&archive).expect("a file")).output().expect("a shell")
+    };
+    let names = || {
+        let entries = fs::read_dir(&volume).expect("a directory");
+        let mut names: Vec<_> = entries.map(|it| it.expect("an entry").file_name()).collect();
+        names.sort();
+        names
+    };
+
+    fs::create_dir_all(volume.join("lost+found")).expect("a directory");
+    fs::write(volume.join("1.log"), [1; 4_096]).expect("a file");
+    fs::write(volume.join("identity"), "saved").expect("a file");
+    let saved = run("save", b"").stdout;
+    fs::rename(volume.join("1.log"), volume.join("2.log")).expect("a rename");
+
+    // `tar` accepts an archive that ends between two files, as the last of these does.
+    for len in [0, 1_000, 512 + 4_096] {
+        assert!(!run("restore", &saved[..len]).status.success(), "{len}");
+        assert_eq!(names(), ["2.log", "identity", "lost+found"], "{len}");
+    }
+    assert!(run("restore", &saved).status.success());
+    assert_eq!(names(), ["1.log", "identity", "lost+found"]);
+}
+
+#[test]
 fn compose_survives_volume_and_quorum_loss() {
     let services = files::compose();
     if !is_inside() {
