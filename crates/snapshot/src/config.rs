@@ -41,8 +41,7 @@ pub struct SnapshotConfig<C> {
     /// initiators. Must be positive. Default: 16.
     ///
     /// A node initiates at most its share of this limit: the limit divided by the number of
-    /// members, and at least one. Further requests share the next snapshot that this node records.
-    /// Another initiator may have begun that one before the request.
+    /// members, and at least one. Further requests wait, and share a later snapshot.
     pub recordings_max: usize,
     /// The maximum number of messages that a snapshot records per channel. It should exceed the
     /// backlog that a link can hold. Default: 262,144.

@@ -280,13 +280,6 @@ where
             self.counts.markers_sent = self.counts.markers_sent.saturating_add(1);
         }
         self.marker_gate = cx.last_token();
-
-        // Waiting requests can share this cut, because it was recorded after they arrived. `Join`
-        // precedes the report, so it reaches the initiator before the snapshot can complete.
-        let is_recorded = !matches!(ended, Some((_, Err(_))));
-        if is_recorded && id.initiator != self.node && self.waiting.join(id, deadline) {
-            cx.send(id.initiator, SnapshotMessage::Join { id });
-        }
         self.report(ended, cx);
     }
 
@@ -317,7 +310,14 @@ where
             self.begin(id, cx);
         }
 
-        match self.recordings.close(id, from, incarnation, self.ledger.received(from)) {
+        let closed = self.recordings.close(id, from, incarnation, self.ledger.received(from));
+        if id.initiator == self.node {
+            self.waiting.on_own_marker(from, id);
+        } else if from == id.initiator && closed.is_ok() {
+            self.join(id, cx);
+        }
+
+        match closed {
             Ok(Some((id, Ok(mut local)))) if weakness("snapshot-marker-before-state") => {
                 local.state = R::record(&self.process);
                 self.report(Some((id, Ok(local))), cx);

@@ -2,12 +2,13 @@
 //!
 //! Concurrent snapshots of several initiators are merged, as Spezialetti and Kearns propose (1986):
 //! they share one cut, and each initiator receives it. Here a request waits only if its node
-//! already has its full share of the `recordings_max` concurrent snapshots in progress.
+//! already has its full share of the `recordings_max` concurrent snapshots in progress, or backs off
+//! after a failure.
 //!
 //! | state of a request | event | next |
 //! |---|---|---|
 //! | waiting | this node may begin a snapshot | served by that snapshot, together with all other waiting requests |
-//! | waiting | a snapshot of another initiator begins here | joined to it |
+//! | waiting | another initiator's marker shows that its snapshot began after the request | joined to it |
 //! | served, joined | the snapshot is complete | `Taken` |
 //! | served, joined | a node hit its concurrency limit or had missed a restart, or the joined snapshot failed | waiting, unless timed out |
 //! | served | the snapshot failed for another reason | `Aborted` |
@@ -15,7 +16,9 @@
 //!
 //! # Invariants
 //!
-//! - *No stale cut*: the state of this node is recorded after the request arrived.
+//! - *No stale cut*: every state is recorded after the request arrived, because the snapshot begins
+//!   after it. That is known of another initiator's snapshot if its marker follows, on the channel
+//!   from that initiator, the marker of a snapshot that this node began after the request.
 //! - *No overload*: if all members start their share of snapshots at once, no participant exceeds
 //!   `recordings_max`, provided that there are at most `recordings_max` members. In a larger
 //!   cluster, initiators whose snapshots fail retry after a random delay.
@@ -23,7 +26,8 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use transport::{RequestId, Time};
+use transport::internal::SortedMap;
+use transport::{NodeId, RequestId, Time};
 
 use crate::SnapshotId;
 
@@ -35,6 +39,8 @@ const WAITING_MAX: usize = 64;
 pub(crate) struct Pending {
     pub(crate) request: RequestId,
     pub(crate) deadline: Time,
+    /// The newest snapshot of this node when the request arrived. Its number is 0 if there was none.
+    pub(crate) after: SnapshotId,
     /// Whether an earlier snapshot for this request has failed.
     pub(crate) has_failed: bool,
 }
@@ -51,6 +57,8 @@ struct Joined {
 pub(crate) struct Waiting {
     requests: VecDeque<Pending>,
     joined: Vec<Joined>,
+    /// The newest snapshot of this node whose marker each sender has returned.
+    returned: SortedMap<NodeId, SnapshotId>,
     /// The end of the backoff after a snapshot hit a concurrency limit.
     begin_at: Option<Time>,
     requests_max: usize,
@@ -61,6 +69,7 @@ impl Waiting {
         Self {
             requests: VecDeque::new(),
             joined: Vec::new(),
+            returned: SortedMap::new(),
             begin_at: None,
             requests_max: recordings_max.saturating_mul(WAITING_MAX),
         }
@@ -95,13 +104,24 @@ impl Waiting {
         Some(self.requests.drain(..).collect())
     }
 
-    /// Attaches the waiting requests to another initiator's snapshot, which has just recorded this
-    /// node. Returns whether there were any.
+    /// Notes a marker of this node's snapshot `id` from `sender`.
+    pub(crate) fn on_own_marker(&mut self, sender: NodeId, id: SnapshotId) {
+        self.returned.insert(sender, id);
+    }
+
+    /// Attaches the requests that precede the snapshot `id` to it. Its marker has just arrived from
+    /// its initiator. Returns whether there were any.
     pub(crate) fn join(&mut self, id: SnapshotId, deadline: Time) -> bool {
-        if self.requests.is_empty() {
+        let Some(&returned) = self.returned.get(&id.initiator) else {
+            return false;
+        };
+        let precedes = |pending: &Pending| pending.after < returned;
+        let requests: Vec<Pending> = self.requests.iter().copied().filter(precedes).collect();
+        if requests.is_empty() {
             return false;
         }
-        let requests = self.requests.drain(..).collect();
+
+        self.requests.retain(|pending| !precedes(pending));
         self.joined.push(Joined { id, requests, deadline });
         true
     }
@@ -140,10 +160,31 @@ impl Waiting {
 mod tests {
     use super::*;
 
+    const fn snapshot(initiator: u32, number: u64) -> SnapshotId {
+        SnapshotId { initiator: NodeId(initiator), incarnation: 1, number }
+    }
+
+    /// A request that has arrived after the snapshot of node 0 with the same number.
+    const fn pending(id: u64) -> Pending {
+        let after = snapshot(0, id);
+        Pending { request: RequestId(id), deadline: Time::MAX, after, has_failed: false }
+    }
+
+    #[test]
+    fn only_requests_before_the_returned_marker_join() {
+        let mut waiting = Waiting::new(1);
+        waiting.push(pending(1));
+        waiting.push(pending(2));
+        waiting.on_own_marker(NodeId(1), snapshot(0, 2));
+
+        assert!(!waiting.join(snapshot(2, 7), Time::MAX));
+        assert!(waiting.join(snapshot(1, 7), Time::MAX));
+        assert_eq!(waiting.end(snapshot(1, 7)), [pending(1)]);
+        assert_eq!(waiting.take(Time::ZERO), Some([pending(2)].into()));
+    }
+
     #[test]
     fn further_failures_do_not_postpone_a_retry() {
-        let pending =
-            |id| Pending { request: RequestId(id), deadline: Time::MAX, has_failed: false };
         let mut waiting = Waiting::new(1);
         waiting.retry([pending(1)], Time::from_millis(10));
         waiting.retry([pending(2)], Time::from_millis(19));

@@ -35,7 +35,8 @@ where
             AbortReason::NumbersExhausted
         } else {
             let deadline = cx.now().plus_nanos(self.timeout_ns);
-            return self.waiting.push(Pending { request, deadline, has_failed: false });
+            let after = self.newest_own();
+            return self.waiting.push(Pending { request, deadline, after, has_failed: false });
         };
         cx.emit_early(SnapshotEvent::Aborted { id: request, snapshot: None, reason });
     }
@@ -51,11 +52,7 @@ where
         };
 
         self.number = self.number.saturating_add(1);
-        let id = SnapshotId {
-            initiator: self.node,
-            incarnation: self.incarnation.number,
-            number: self.number,
-        };
+        let id = self.newest_own();
 
         let deadline = cx.now().plus_nanos(self.timeout_ns);
         self.counts.snapshots_begun = self.counts.snapshots_begun.saturating_add(1);
@@ -64,6 +61,19 @@ where
         self.begin(id, cx);
         for &member in &self.unreachable {
             cx.send(member, SnapshotMessage::Begin { id });
+        }
+    }
+
+    const fn newest_own(&self) -> SnapshotId {
+        let incarnation = self.incarnation.number;
+        SnapshotId { initiator: self.node, incarnation, number: self.number }
+    }
+
+    /// Lets waiting requests share the snapshot `id`, whose initiator's marker has just arrived.
+    /// `Join` precedes the report, so it reaches the initiator before the snapshot can complete.
+    pub(super) fn join(&mut self, id: SnapshotId, cx: &mut Context<'_, Self>) {
+        if self.waiting.join(id, cx.now().plus_nanos(self.timeout_ns)) {
+            cx.send(id.initiator, SnapshotMessage::Join { id });
         }
     }
 

@@ -1,6 +1,8 @@
 //! Tests of resource limits: every limit has a typed outcome, and every request one final event.
 
-use snapshot::{AbortReason, SnapshotEvent};
+use std::collections::BTreeMap;
+
+use snapshot::{AbortReason, SnapshotEvent, SnapshotMessage};
 use transport::{NodeId, Process, RequestId};
 
 use crate::sim::{Config, Node, Route, Sim, in_order, mesh, ring, send, take, taken, verify_all};
@@ -81,10 +83,9 @@ fn snapshot_is_retried_after_participant_overload() {
     assert!(sim.nodes().all(|node| node.snapshots_pending() == 0));
 }
 
-/// Spezialetti and Kearns 1986: concurrent initiators share a cut. Without sharing, each node would
-/// need 27 concurrent recordings.
+/// Without sharing, each node would need 27 concurrent recordings.
 #[test]
-fn concurrent_initiators_share_snapshots() {
+fn concurrent_requests_share_snapshots() {
     for seed in 0..50 {
         let mut sim = Sim::<Node>::new(&mesh(9), in_order(seed, 90));
         for id in 0..27 {
@@ -102,12 +103,13 @@ fn concurrent_initiators_share_snapshots() {
         assert_eq!(taken(&sim).len(), 27, "seed {seed}");
         verify_all(&sim);
         let sent: u64 = sim.nodes().map(|node| node.counts().markers_sent).sum();
-        assert_eq!(sent, 9 * 72, "expected nine snapshots in total, seed {seed}");
+        assert_eq!(sent, 18 * 72, "expected two snapshots of each node, seed {seed}");
         assert!(sim.nodes().all(|node| node.snapshots_pending() == 0));
     }
 }
 
-/// Initiators that hit `recordings_max` retry, or join another snapshot.
+/// Initiators that hit `recordings_max` retry, or join another snapshot (Spezialetti and Kearns
+/// 1986).
 #[test]
 fn initiators_beyond_recordings_max_all_succeed() {
     for seed in 0..20 {
@@ -123,24 +125,65 @@ fn initiators_beyond_recordings_max_all_succeed() {
         assert_eq!(aborts(&sim), [], "seed {seed}");
         assert_eq!(taken(&sim).len(), 14, "seed {seed}");
         verify_all(&sim);
+        let has_joined = sim.events.iter().any(|(node, event)| {
+            matches!(event, SnapshotEvent::Taken { snapshot, .. } if snapshot.id.initiator != *node)
+        });
+        assert!(has_joined, "seed {seed}");
+    }
+}
+
+/// Each node's clock counts its steps, so a snapshot must show at least those before the request.
+#[test]
+fn snapshot_includes_operations_before_its_request() {
+    for (seed, timeout_ns) in (0..40).zip([5_000, 20_000].into_iter().cycle()) {
+        let configs = configure(mesh(5), |config| {
+            (config.recordings_max, config.timeout_ns) = (3, timeout_ns);
+        });
+        let mut sim = Sim::<Node>::new(&configs, in_order(seed, 150));
+        let mut clocks_at_request = BTreeMap::new();
+        for id in 0..40 {
+            let at = 10 + 20 * id;
+            for node in 0..5 {
+                sim.request_at(at, node as usize, send(id, (node + 1) % 5, 1));
+            }
+            sim.run(at);
+
+            let clocks = sim.nodes().map(|node| node.process().process().clock().clone());
+            clocks_at_request.insert(RequestId(id), clocks.collect::<Vec<_>>());
+            sim.request_at(at + 1, ((id + seed * id / 7) % 5) as usize, take(id));
+        }
+        sim.run(1_000_000);
+
+        assert_eq!(aborts(&sim), [], "seed {seed}");
+        for (_, event) in &sim.events {
+            let SnapshotEvent::Taken { id, snapshot } = event else { continue };
+            for (page, before) in snapshot.states.values().zip(&clocks_at_request[id]) {
+                assert!(page.state.clock >= *before, "request {id:?}, seed {seed}");
+            }
+        }
     }
 }
 
 #[test]
-fn joined_snapshot_times_out_after_initiator_crash() {
+fn joined_snapshot_times_out_without_its_outcome() {
     let configs = configure(mesh(2), |config| {
-        (config.recordings_max, config.timeout_ns) = (2, 1_000);
+        (config.recordings_max, config.timeout_ns) = (1, 1_000_000);
     });
-    let mut sim = Sim::<Node>::new(&configs, Box::new(|_, now, _| vec![now + 10]));
-    sim.request_at(5, 0, take(1));
-    sim.request_at(5, 1, take(2));
-    sim.request_at(6, 1, take(3));
-    sim.crash_at(16, 0, 5_000);
-    sim.run(20_000);
+    let route: Route<Message> = Box::new(|_, now, message| match message {
+        SnapshotMessage::Outcome { .. } => vec![],
+        _ => vec![now + 10],
+    });
 
-    let missing = vec![NodeId(0)];
-    let timeout = AbortReason::Timeout { missing };
-    assert_eq!(aborts(&sim), [(RequestId(3), true, timeout)]);
+    // The snapshots collide, and one node joins the other's retry.
+    let mut sim = Sim::<Node>::new(&configs, route);
+    sim.request_at(5, 0, take(0));
+    sim.request_at(5, 1, take(1));
+    sim.run(10_000_000);
+
+    let [snapshot] = taken(&sim)[..] else { panic!("one snapshot") };
+    let initiator = snapshot.id.initiator;
+    let timeout = AbortReason::Timeout { missing: vec![initiator] };
+    assert_eq!(aborts(&sim), [(RequestId(u64::from(1 - initiator.0)), true, timeout)]);
     assert!(sim.nodes().all(|node| node.snapshots_pending() == 0));
 }
 
