@@ -12,7 +12,7 @@
 //! | `initial_value`, `initial_state` | given and unknown initial values |
 //! | `file`, `job`, `objects` | the check of one file; histories of single operations |
 //! | `set_full`, `workload` | eventually consistent sets; workloads with checkers of their own |
-//! | `map` | the check against every consistency model |
+//! | `map`, `witnesses` | the check against every consistency model; verification of what holds |
 //! | `convergence`, `staleness` | agreement of the final reads; k-atomicity |
 //! | `part`, `shard` | the keys of one shard; merging of shards |
 //! | `finding`, `successes`, `vacuity` | the result for one file; detection of vacuous results |
@@ -49,6 +49,7 @@ mod source;
 mod staleness;
 mod successes;
 mod vacuity;
+mod witnesses;
 mod workload;
 
 pub(crate) use self::arguments::{Check, positive_seconds};

@@ -189,8 +189,9 @@ pub(crate) struct Check {
     #[arg(long, value_name = "ORDER", value_enum, default_value_t = Order::Auto)]
     order: Order,
     /// Whether a read that returned nil found no value (value) or has no known result (unknown).
-    #[arg(long, value_name = "MEANING", value_enum, default_value_t = NilReads::Value)]
-    nil_reads: NilReads,
+    /// Default: value; for a counter, a set or a bank both, whose verdicts must agree.
+    #[arg(long, value_name = "MEANING", value_enum)]
+    nil_reads: Option<NilReads>,
     /// Whether a compare-and-set that returned false or failed its precondition only had no effect
     /// (fail), or also found another value (mismatch). Only linearizable and sequential check a
     /// mismatch. Default: both, whose verdicts must agree.

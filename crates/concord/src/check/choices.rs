@@ -68,6 +68,7 @@ pub(super) enum Choice {
     Initial(Option<Value>),
     Order(Order),
     FalseCas(FalseCas),
+    NilReads(NilReads),
     Transactions(Grouping),
     SingleOperations,
     WeakCausal,
@@ -80,6 +81,7 @@ impl Choice {
             Self::Initial(value) => options.initial = Some(initial_value::argument(value.as_ref())),
             Self::Order(order) => options.order = *order,
             Self::FalseCas(meaning) => options.false_cas = Some(*meaning),
+            Self::NilReads(meaning) => options.nil_reads = Some(*meaning),
             Self::Transactions(grouping) => options.transactions = Some(*grouping),
             Self::SingleOperations => options.model = Some(ModelName::Register),
             Self::WeakCausal => options.is_weak_causal = true,
@@ -102,6 +104,7 @@ impl Choice {
             }
             Self::Order(order) => format!("--order {}", value_name(order)),
             Self::FalseCas(meaning) => format!("--false-cas {}", value_name(meaning)),
+            Self::NilReads(meaning) => format!("--nil-reads {}", value_name(meaning)),
             Self::Transactions(grouping) => format!("--transactions {}", value_name(grouping)),
             Self::SingleOperations => "--model register".to_owned(),
             Self::WeakCausal => "--consistency weak-causal".to_owned(),
@@ -121,6 +124,8 @@ impl Choice {
                 "a cas that returned false or failed its precondition found another value"
             }
             Self::FalseCas(FalseCas::Fail) => "a cas may fail although the value matches",
+            Self::NilReads(NilReads::Value) => "a read that returned nil found the object empty",
+            Self::NilReads(NilReads::Unknown) => "nil means that no result was recorded",
             Self::Transactions(Grouping::Step) => "each step is a transaction",
             Self::Transactions(Grouping::Client) => "all steps of a client are one transaction",
             Self::SingleOperations => "each access is a single operation",

@@ -24,7 +24,7 @@ use super::part::Part;
 use super::successes::{Functions, Successes};
 use super::{
     footprint, initial_state, initial_value, interpretation, isolation_hints, order, set_full,
-    vacuity, workload,
+    vacuity, witnesses, workload,
 };
 use crate::exit::{BadInput, Ending};
 
@@ -239,7 +239,7 @@ fn check_operations(context: Context<'_>, mut history: History) -> Result<Findin
     };
 
     history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
-    if !name.can_read_nil() && options.nil_reads == NilReads::Value {
+    if name.empty_result().is_some() && options.nil_reads == Some(NilReads::Unknown) {
         history.reject_nil_results();
     }
     let functions = Functions::of(&history);
@@ -472,6 +472,7 @@ fn check_all_levels(context: Context<'_>, history: &Transactions) -> Finding {
     let mut map = budget.run_shared(|limits, timeout| {
         check_all_transactions_within(history, more, limits, timeout)
     });
+    let verified = witnesses::verify_levels(&map, history);
     if !format.has_times() {
         // Without timestamps, strict serializability adds nothing to session order.
         map.rows.retain(|row| row.level != Consistency::StrictSerializable);
@@ -488,5 +489,5 @@ fn check_all_levels(context: Context<'_>, history: &Transactions) -> Finding {
         .rows
         .iter()
         .find_map(|row| isolation_hints::use_lists(history, row.level, &row.judgement));
-    finding
+    finding.unless_invalid(verified)
 }

@@ -173,6 +173,14 @@ impl Finding {
         self.is_vacuous = true;
     }
 
+    /// Withdraws all verdicts if a witness has failed its verification.
+    pub(super) fn unless_invalid(mut self, verified: Result<(), consistency::Error>) -> Self {
+        if let Err(error) = verified {
+            self.withdraw(&invalid_witness_reason(&error), "Verification");
+        }
+        self
+    }
+
     /// Replaces the verdict with those of two readings.
     pub(super) fn mark_ambiguous(&mut self, readings: [Outcome; 2]) {
         self.withdraw("The verdict depends on how the file is read.", "Readings");

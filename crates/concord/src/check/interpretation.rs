@@ -46,11 +46,21 @@ pub(super) fn normalize(
             "an acquire that returned null did not get the lock, since others returned true";
         assumed.push(refused.to_owned());
     }
-    if options.nil_reads == NilReads::Unknown {
+
+    if options.nil_reads == Some(NilReads::Unknown) {
         history = history.with_nil_reads_unknown();
+    } else if let Some(empty) = model.empty_result() {
+        let has_nil_results = history.replace_nil_results(&empty);
+        if has_nil_results && options.nil_reads.is_none() {
+            assumed.push(NIL_IS_EMPTY.to_owned());
+        }
     }
     Ok((history, assumed))
 }
+
+/// The note on a counter, a set or a bank whose read returned nil, as a store does for a lost key.
+pub(super) const NIL_IS_EMPTY: &str =
+    "a read that returned nil found the object empty (--nil-reads)";
 
 /// Whether to read failed compare-and-sets as mismatches. Other models than these need the write
 /// that each read saw.

@@ -111,10 +111,13 @@ impl ModelName {
         matches!(self, Self::Register | Self::CasRegister | Self::Kv | Self::Map)
     }
 
-    /// Whether nil can be the result of a read.
-    pub(super) const fn can_read_nil(self) -> bool {
-        let is_counter = matches!(self, Self::Counter | Self::PnCounter | Self::CounterBounds);
-        !is_counter && !matches!(self, Self::Set | Self::SetFull | Self::Bank)
+    /// The result of reading an empty object, if that is not nil.
+    pub(super) fn empty_result(self) -> Option<Value> {
+        match self {
+            Self::Counter | Self::PnCounter | Self::CounterBounds => Some(Value::Int(0)),
+            Self::Set | Self::SetFull | Self::Bank => Some(Value::list([])),
+            _ => None,
+        }
     }
 
     /// The function that removes a value, for an object that can be drained.

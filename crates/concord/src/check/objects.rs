@@ -16,13 +16,8 @@ use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;
 use super::options::Property;
-use super::{convergence, footprint, map, shard, staleness};
+use super::{convergence, footprint, map, shard, staleness, witnesses};
 use crate::exit::BadInput;
-
-/// The maximum history length for which a session guarantee is independently verified. Such a
-/// guarantee has no certificate, so the verifier applies the definition to each read, in quadratic
-/// time and without a deadline.
-const VERIFIED_OPERATIONS_MAX: usize = 3_000;
 
 impl Job<'_> {
     /// Checks the history against this object model.
@@ -106,8 +101,7 @@ impl Job<'_> {
         let judgement =
             budget.run_single(|limits, keep_going| causal::check(flat, level, limits, keep_going));
         if let Judgement::Holds(certificate) = &judgement
-            && (*certificate != Certificate::ReadByRead || flat.len() <= VERIFIED_OPERATIONS_MAX)
-            && let Err(error) = causal::verify(flat, level, certificate)
+            && let Err(error) = witnesses::verify_causal(flat, level, certificate)
         {
             let failure = Some(invalid_witness_reason(&error));
             return (Judgement::Unknown(UnknownReason::Interrupted), failure);
@@ -127,6 +121,7 @@ impl Job<'_> {
             .budget
             .run_shared(|limits, timeout| model.check_all_within(operations, limits, timeout));
         revise(&mut map);
+        let verified = witnesses::verify_models(&map, model, operations);
         let seconds = start.elapsed().as_secs_f64();
 
         let lines = |position| self.history.line(position);
@@ -143,6 +138,7 @@ impl Job<'_> {
                 self.names.judged(self.title, model, operations, level, judgement, &lines)
             },
         )
+        .unless_invalid(verified)
     }
 
     fn linearizable(&self, model: &Object, keys: &HistoryKeys<'_>) -> Finding {

@@ -19,7 +19,7 @@ pub(super) struct Options {
     pub(super) overdraft: bool,
     pub(super) keys: Keys,
     pub(super) order: Order,
-    pub(super) nil_reads: NilReads,
+    pub(super) nil_reads: Option<NilReads>,
     pub(super) false_cas: Option<FalseCas>,
     pub(super) transactions: Option<Grouping>,
     /// In seconds.

@@ -5,11 +5,12 @@
 //! | ascend, and some are equal | the lines | the timestamps: logs were merged by time |
 //! | decrease | the timestamps | the lines: the clocks of the clients differ |
 //! | decrease, in concatenated logs | the timestamps | |
+//! | decrease, and each operation was logged after it had ended | the timestamps | |
 //!
 //! An `index` and Jepsen's formats define the order at equal timestamps. Whole operations have only
-//! their timestamps.
+//! their timestamps. A shard sees only the calls of other keys, so it cannot recognize the last row.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use consistency::Format;
 use consistency::history::{Function, OperationId, ProcessId, Recorded};
@@ -38,11 +39,70 @@ pub(super) fn other(input: &Input, part: Option<&Part>) -> Option<Order> {
         return has_ties.then_some(Order::Times);
     }
 
-    let is_concatenation = match part {
+    let is_out_of_order = match part {
         Some(part) => part.spans().is_concatenation(),
-        None => Spans::of(&input.recorded).is_concatenation(),
+        None => Spans::of(&input.recorded).is_concatenation() || is_logged_late(&input.recorded),
     };
-    (!is_concatenation).then_some(Order::Lines)
+    (!is_out_of_order).then_some(Order::Lines)
+}
+
+/// Whether both lines of each operation were written together, after it had ended.
+///
+/// By the lines, no two operations then overlap. If that were their real order, only a clock that
+/// is behind could make an operation begin before an earlier one has ended. But two clocks cannot
+/// each be behind the other.
+fn is_logged_late(recorded: &Recorded) -> bool {
+    let mut calls = Vec::new();
+    for_each_call(recorded, |process, line, [start_ns, end_ns], _| {
+        calls.push((line, process, start_ns, end_ns));
+    });
+    calls.sort_unstable();
+    if calls.array_windows().any(|[(line, ..), (next_line, ..)]| next_line - line < 2) {
+        return false;
+    }
+
+    let mut is_behind = BTreeSet::new();
+    let mut latest_end = None;
+    for (_, process, start_ns, end_ns) in calls {
+        if let (Some(start_ns), Some((latest_ns, other))) = (start_ns, latest_end)
+            && start_ns < latest_ns
+            && process != other
+        {
+            if is_behind.contains(&(other, process)) {
+                return true;
+            }
+            is_behind.insert((process, other));
+        }
+        latest_end = latest_end.max(end_ns.map(|end_ns| (end_ns, process)));
+    }
+    false
+}
+
+/// Visits the arguments of [`Spans::add`] for each operation or transaction.
+fn for_each_call(
+    recorded: &Recorded,
+    mut visit: impl FnMut(ProcessId, u64, [Option<u64>; 2], bool),
+) {
+    match recorded {
+        Recorded::Operations(history) => {
+            for id in (0..history.operations_count()).map(OperationId) {
+                if let Some(((process, function, times), line)) =
+                    history.outline_of(id).zip(history.line_of(id))
+                {
+                    visit(process, line, times, is_update(function));
+                }
+            }
+        }
+        Recorded::Transactions(history) => {
+            for (id, header) in (0..).map(OperationId).zip(history.headers()) {
+                if let Some(line) = history.line(id) {
+                    let process = history.process(header.session);
+                    visit(process, line, [header.call.time_ns, header.end_time_ns], true);
+                }
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Applies `--order times`.
@@ -90,26 +150,9 @@ impl Span {
 impl Spans {
     fn of(recorded: &Recorded) -> Self {
         let mut spans = Self::default();
-        match recorded {
-            Recorded::Operations(history) => {
-                for id in (0..history.operations_count()).map(OperationId) {
-                    if let Some(((process, function, times), line)) =
-                        history.outline_of(id).zip(history.line_of(id))
-                    {
-                        spans.add(process, line, times, is_update(function));
-                    }
-                }
-            }
-            Recorded::Transactions(history) => {
-                for (id, header) in (0..).map(OperationId).zip(history.headers()) {
-                    if let Some(line) = history.line(id) {
-                        let process = history.process(header.session);
-                        spans.add(process, line, [header.call.time_ns, header.end_time_ns], true);
-                    }
-                }
-            }
-            _ => {}
-        }
+        for_each_call(recorded, |process, line, times, is_update| {
+            spans.add(process, line, times, is_update);
+        });
         spans
     }
 

@@ -9,7 +9,7 @@ use consistency::verdict::Consistency;
 use consistency::{Error, Format, Value};
 use flate2::Crc;
 
-use super::choices::{Keys, Order, value_name};
+use super::choices::{Keys, NilReads, Order, value_name};
 use super::models::ModelName;
 use super::options::{Options, Property};
 use super::order::{Spans, is_update};
@@ -125,7 +125,7 @@ impl Part {
             let _ = write!(text, " --initial {initial:?}");
         }
         let keys = value_name(&options.keys);
-        let nil_reads = value_name(&options.nil_reads);
+        let nil_reads = value_name(&options.nil_reads.unwrap_or(NilReads::Value));
         let _ = write!(text, " --keys {keys} --nil-reads {nil_reads}");
 
         // The defaults are omitted, so that the shards of earlier releases still match.

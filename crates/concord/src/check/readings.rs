@@ -10,6 +10,7 @@
 //! | `--initial` | the evidence needs another value (`initial_value`), or an exercise writes the 0 |
 //! | `--order` | the lines and the timestamps may both be meant (`order`), or an exercise is padded |
 //! | `--false-cas` | a mismatch was assumed, and the history is violated |
+//! | `--nil-reads` | a counter, a set or a bank returned nil, and the history is violated |
 //! | `--transactions`, `--model register` | the steps of an exercise can be grouped otherwise |
 //! | `--consistency` | an exercise satisfies `causal` |
 //!
@@ -26,10 +27,11 @@ use consistency::Value;
 use consistency::history::Recorded;
 use consistency::verdict::Consistency;
 
-use super::choices::{Choice, FalseCas, Grouping, Order};
+use super::choices::{Choice, FalseCas, Grouping, NilReads, Order};
 use super::directory::Candidate;
 use super::exercise::{Clients, Exercise};
 use super::finding::{Finding, Outcome};
+use super::interpretation::NIL_IS_EMPTY;
 use super::memory::Memory;
 use super::options::{Options, Property};
 use super::part::{self, Part};
@@ -197,6 +199,9 @@ fn forks_of_history(options: &Options, finding: &Finding, other_order: Option<Or
     }
     if is_violated && finding.assumes_mismatches {
         fork(Choice::FalseCas(FalseCas::Mismatch), Choice::FalseCas(FalseCas::Fail));
+    }
+    if is_violated && finding.assumed.iter().any(|assumed| assumed == NIL_IS_EMPTY) {
+        fork(Choice::NilReads(NilReads::Value), Choice::NilReads(NilReads::Unknown));
     }
     if options.initial.is_none() {
         for other in &finding.other_initials {

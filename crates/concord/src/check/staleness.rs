@@ -7,13 +7,14 @@ use std::time::Instant;
 
 use consistency::history::Operations;
 use consistency::model::{Notation as _, Object};
-use consistency::properties::{staleness, verify_staleness};
+use consistency::properties::staleness;
 use consistency::transactions::Transactions;
 use consistency::verdict::{Judgement, NotCheckable, UnknownReason};
 
 use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;
 use super::options::Property;
+use super::witnesses;
 
 /// Checks these operations. `flat` is their translation into reads and writes.
 pub(super) fn decide(
@@ -27,12 +28,10 @@ pub(super) fn decide(
         Ok(flat) => {
             let judgement =
                 job.budget.run_single(|limits, keep_going| staleness(&flat, limits, keep_going));
-            // The verifier scans the whole history per key, so verify only the stalest key.
             let error = match &judgement {
-                Judgement::Holds(keys) => keys.iter().max_by_key(|key| key.upper),
+                Judgement::Holds(keys) => witnesses::verify_stalest(&flat, keys).err(),
                 _ => None,
-            }
-            .and_then(|key| verify_staleness(&flat, &key.key, key.upper, &key.order).err());
+            };
             match error {
                 Some(error) => (
                     Judgement::Unknown(UnknownReason::Interrupted),

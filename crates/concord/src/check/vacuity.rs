@@ -57,7 +57,7 @@ pub(super) fn observe(
     finding.has_effect = has_effect(history, initial);
     finding.shown = match Successes::by(history, model) {
         // The reads succeeded, although the user chose to ignore their results.
-        Successes::Nothing if options.nil_reads == NilReads::Unknown => Successes::Updates,
+        Successes::Nothing if options.nil_reads == Some(NilReads::Unknown) => Successes::Updates,
         shown => shown,
     };
     if finding.shown == Successes::Nothing {

@@ -133,6 +133,19 @@ fn skewed_clock_is_ambiguous() {
     assert_ambiguous(&events(interleaved), "--consistency staleness", expected);
 }
 
+/// Each client writes both lines when its operation has ended.
+#[test]
+fn operations_logged_late_are_not_ambiguous() {
+    let log = "1 get x null ok 1 20 30; 0 put x 1 ok 1 10 40; 1 get x null ok 1 35 50";
+    assert_code(&events(log), "", 0);
+    assert_code(&transactions(log), "", 0);
+
+    // The clock of client 1 may be behind.
+    let skewed = "0 put x 1 ok 1 10 40; 1 get x null ok null 20 30; \
+                  0 get x null ok 1 50 80; 1 get x null ok 1 60 70";
+    assert_ambiguous(&events(skewed), "", [("--order times", 0), ("--order lines", 1)]);
+}
+
 #[test]
 fn concatenated_logs_are_not_ambiguous() {
     let logs =

@@ -70,6 +70,41 @@ fn missing_result_constrains_nothing() {
     }
 }
 
+/// A store that has lost a key returns nil for it.
+#[test]
+fn nil_from_counter_set_or_bank_may_be_a_loss() {
+    let transfer = r#"{"from":"a","to":"b","amount":1}"#;
+    let cases = [
+        ("counter", update("add", "1", "ok"), "1"),
+        ("counter-bounds", update("add", "1", "ok"), "1"),
+        ("set", update("add", "1", "ok"), "[1]"),
+        ("set-full", update("add", "1", "ok"), "[1]"),
+        ("bank --initial a=5,b=5", update("transfer", transfer, "ok"), r#"{"a":4,"b":6}"#),
+    ];
+    for (model, update, result) in cases {
+        let lost = [update, returning(1, "read", result), returning(1, "read", "null")];
+        let run = |flags: &str| {
+            check(&lost, &Vec::from_iter(format!("--model {model} {flags}").split_whitespace()))
+        };
+        expect(&run(""), 2, &["--nil-reads value", "--nil-reads unknown"]);
+        expect(&run("--nil-reads value"), 1, &[]);
+        expect(&run("--nil-reads unknown"), 0, &["in line 6 has no recorded result"]);
+    }
+
+    let contains = |result| operation(1, "contains", "\"value\":1", "ok", result);
+    let lost = [update("add", "1", "ok"), contains("\"value\":true"), contains("\"value\":null")];
+    expect(&check(&lost, &["--model", "set"]), 2, &["--nil-reads value"]);
+}
+
+#[test]
+fn nil_before_first_update_holds() {
+    for (model, result) in [("counter", "1"), ("set", "[1]")] {
+        let history =
+            [returning(1, "read", "null"), update("add", "1", "ok"), returning(1, "read", result)];
+        expect(&check(&history, &["--model", model]), 0, &["found the object empty"]);
+    }
+}
+
 #[test]
 fn jepsen_log_supplies_missing_poll_results() {
     let events = |last| {
@@ -309,10 +344,11 @@ fn reads_without_results_make_verdict_unknown() {
     }
     expect(&check(&register[1..], &["--model", "register"]), 3, &phrases);
 
-    // A counter or a set cannot return nil.
+    // For a counter or a set, nil may also mean that the update is lost.
     for model in ["counter", "set"] {
         let history = [update("add", "1", "ok"), misnamed("read", "\"value\":null,\"seen\":99")];
-        expect(&check(&history, &["--model", model]), 3, &phrases);
+        expect(&check(&history, &["--model", model]), 2, &["--nil-reads unknown"]);
+        expect(&check(&history, &["--model", model, "--nil-reads", "unknown"]), 3, &phrases);
     }
 
     let read = operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", "\"seen\":[[\"r\",1,9]]");

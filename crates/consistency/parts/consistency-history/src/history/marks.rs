@@ -164,15 +164,36 @@ impl History {
     /// ```
     pub fn reject_nil_results(&mut self) {
         for index in 0..self.table.len() {
-            if matches!(self.table.key_and_value(index), Some([_, Code::NIL]))
-                && self.table.kind(index) == Some(EventKind::Ok)
-                && self.table.function_of(index).is_some_and(Function::has_result)
-            {
+            if self.is_nil_result(index) {
                 self.table.mark_indeterminate(index);
                 self.table.mark(index, Marks::NO_VALUE);
             }
         }
         self.event_cache = OnceBox::new();
+    }
+
+    /// Gives each read that returned nil the result `empty`, or `false` if it is a `contains`.
+    /// Returns whether there was any. O(n).
+    #[doc(hidden)]
+    pub fn replace_nil_results(&mut self, empty: &Value) -> bool {
+        let mut has_replaced = false;
+        for index in 0..self.table.len() {
+            if self.is_nil_result(index) {
+                let is_contains = self.table.function_of(index) == Some(&Function::Contains);
+                let result = if is_contains { Value::Bool(false) } else { empty.clone() };
+                self.table.set_value(index, result);
+                has_replaced = true;
+            }
+        }
+        self.event_cache = OnceBox::new();
+        has_replaced
+    }
+
+    /// Whether the event at this index completes a read with the result nil.
+    fn is_nil_result(&self, index: usize) -> bool {
+        matches!(self.table.key_and_value(index), Some([_, Code::NIL]))
+            && self.table.kind(index) == Some(EventKind::Ok)
+            && self.table.function_of(index).is_some_and(Function::has_result)
     }
 
     /// Whether the completion at this index lacks its result.
