@@ -13,7 +13,11 @@ enum Call {
 }
 
 fn stack() -> Specification<Vec<u64>, Call, Option<u64>> {
-    Specification::new(Vec::new(), |stack, call| match call {
+    stack_of(Vec::new())
+}
+
+fn stack_of(values: Vec<u64>) -> Specification<Vec<u64>, Call, Option<u64>> {
+    Specification::new(values, |stack, call| match call {
         Call::Push(value) => {
             stack.push(*value);
             None
@@ -57,5 +61,15 @@ fn declared_state_size_counts_towards_memory_limit() {
 
     assert!(matches!(check(stack()), Verdict::Violated(_)));
     let verdict = check(stack().with_state_bytes(|stack| stack.len() << 20));
+    assert!(matches!(verdict, Verdict::Unknown { reason: UnknownReason::MemoryBound, .. }));
+}
+
+#[test]
+fn undeclared_state_size_counts_towards_memory_limit() {
+    let history = history(5, &[9]);
+    let limits = Limits { bytes_max: 16 << 20, ..Limits::default() };
+    let deep_stack = stack_of(vec![0; 1 << 14]);
+
+    let verdict = check_linearizable(&deep_stack, &history, &limits, &mut || true);
     assert!(matches!(verdict, Verdict::Unknown { reason: UnknownReason::MemoryBound, .. }));
 }

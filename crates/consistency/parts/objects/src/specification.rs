@@ -1,7 +1,8 @@
 //! A [`Model`] given as one function.
 
 use core::fmt::Debug;
-use core::hash::Hash;
+use core::hash::{Hash, Hasher};
+use core::mem::needs_drop;
 
 use crate::Model;
 
@@ -19,13 +20,13 @@ pub struct Specification<S, I, O> {
     state: S,
     execute: fn(&mut S, &I) -> O,
     is_read: fn(&I) -> bool,
-    state_bytes: fn(&S) -> usize,
+    state_bytes: Option<fn(&S) -> usize>,
 }
 
 impl<S, I, O> Specification<S, I, O> {
     /// Creates a specification with this initial state.
     pub const fn new(state: S, execute: fn(&mut S, &I) -> O) -> Self {
-        Self { state, execute, is_read: |_| false, state_bytes: |_| 0 }
+        Self { state, execute, is_read: |_| false, state_bytes: None }
     }
 
     /// Declares the inputs that never change the state. The checker then need not try the orders of
@@ -44,7 +45,8 @@ impl<S, I, O> Specification<S, I, O> {
     }
 
     /// Declares the heap memory of a state, in bytes. A search stores every state that it reaches,
-    /// so [`Limits::bytes_max`](crate::Limits::bytes_max) needs this for a state such as a `Vec`.
+    /// and counts it against [`Limits::bytes_max`](crate::Limits::bytes_max). The default is an
+    /// estimate from the data that the state hashes, which is too high if states share an `Rc`.
     ///
     /// ```
     /// use objects::{Model, Specification};
@@ -55,7 +57,7 @@ impl<S, I, O> Specification<S, I, O> {
     #[doc(alias = "state_bytes")]
     #[must_use]
     pub const fn with_state_bytes(mut self, state_bytes: fn(&S) -> usize) -> Self {
-        self.state_bytes = state_bytes;
+        self.state_bytes = Some(state_bytes);
         self
     }
 }
@@ -88,6 +90,29 @@ where
     }
 
     fn state_bytes(&self, state: &S) -> usize {
-        (self.state_bytes)(state)
+        self.state_bytes.unwrap_or(estimated_heap_bytes)(state)
+    }
+}
+
+/// Twice the bytes that `state` hashes: a collection that grows after a clone doubles its capacity.
+fn estimated_heap_bytes<S: Hash>(state: &S) -> usize {
+    if !needs_drop::<S>() {
+        return 0;
+    }
+    let mut hashed = ByteCount(0);
+    state.hash(&mut hashed);
+    hashed.0.saturating_mul(2)
+}
+
+/// A hasher that only measures its input.
+struct ByteCount(usize);
+
+impl Hasher for ByteCount {
+    fn write(&mut self, bytes: &[u8]) {
+        self.0 = self.0.saturating_add(bytes.len());
+    }
+
+    fn finish(&self) -> u64 {
+        self.0 as u64
     }
 }
