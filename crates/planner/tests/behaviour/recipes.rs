@@ -114,16 +114,16 @@ fn other_levels_use_every_zone() {
 #[test]
 fn stores_tolerate_their_documented_failures() {
     let recipes = [
-        // etcd; and ZooKeeper, whose servers answer nothing without a quorum.
+        // etcd.
         ("a b c", "protocol = 'leader'", (1, 1)),
         // MongoDB with an arbiter: both concerns wait for both data nodes.
         ("a b c", "protocol = 'leader', nodes = ['a', 'b']", (0, 0)),
         ("a b c", "protocol = 'lease'", (1, 1)),
         ("a b c", "min_insync_replicas = 2", (2, 1)),
         ("a b c", "protocol = 'partial', r = 1, w = 2", (2, 1)),
-        // Galera: if the node of weight 2 fails, the others are no primary component.
+        // If the node of weight 2 fails, the others have no quorum.
         ("a b c", "construction = 'weighted', weights = { a = 2, b = 1, c = 0 }", (0, 0)),
-        // ZooKeeper with groups stops after two failures in each of two groups.
+        // Three groups stop after two failures in each of two groups.
         (
             "a1 a2 a3 b1 b2 b3 c1 c2 c3",
             "protocol = 'leader', construction = 'hierarchical', fan_out = 3",
