@@ -3,8 +3,9 @@
 
 use quorum::{Expression, QuorumSystem};
 use raft_core::parts::{Entries, SnapshotMetadata};
-use raft_core::{Config, Index, Log, Members, Message, Raft, Record, Term};
+use raft_core::{Config, Index, Log, Members, Message, Raft, Record, RecoverError, Term};
 use testkit::fixture::{self, assert_unchanged, assert_variants};
+use transport::founding::Stage;
 use transport::{NodeId, Recover};
 
 use crate::common::messages::{conflict, reply};
@@ -114,4 +115,19 @@ fn log_with_snapshot_and_membership_changes_is_recovered() {
     let joint = raft.members_at(Index(6)).unwrap();
     assert_eq!((joint.outgoing(), joint.voters()), (Some(initial.voters()), &voters));
     assert_eq!(raft.members(), Some(&Members::new(voters).unwrap()));
+}
+
+#[test]
+fn founding_records_keep_their_stages_and_members() {
+    let nodes @ [id, ..] = [0, 1, 2].map(NodeId);
+    let config = Config::new(id, nodes).unwrap();
+    let log = fixture::log("log", include_str!("../data/log-0.2.0.txt"));
+    let recover = |config: &Config, len: usize| Raft::<u64>::recover(config, log[..len].to_vec());
+
+    let stages = [1, 2, 3].map(|len| recover(&config, len).unwrap().founding().stage());
+    assert_eq!(stages, [Stage::Ready, Stage::Agreed, Stage::Founded]);
+    assert_eq!(commands(recover(&config, log.len()).unwrap().log(), 1), [10]);
+
+    let edited = config.clone().quorums(QuorumSystem::flexible(nodes, 3, 2).unwrap()).unwrap();
+    assert!(matches!(recover(&edited, 3), Err(RecoverError::OtherMembers(_))));
 }
