@@ -1,4 +1,4 @@
-//! Stored data of 0.1.7, changed records, and formats that alter what passes through them.
+//! Stored data of releases, changed records, and formats that alter what passes through them.
 
 use std::fmt::Debug;
 
@@ -13,8 +13,9 @@ use serde_json::Value;
 
 use crate::serde::{bincode, json};
 
-/// Lines of a name, a format and the data, as written by the records without numbers.
-const STORED: &str = include_str!("../data/stored-0.1.7.txt");
+/// Lines of a name, a format and the data. The records of 0.1.7 had no numbers.
+const STORED: &str =
+    concat!(include_str!("../data/stored-0.1.7.txt"), include_str!("../data/stored-0.2.0.txt"));
 
 type Id = Actor<String>;
 
@@ -83,6 +84,13 @@ fn stored_root_map_loads_as_a_document() {
     assert!(json(&blog).contains("hush"));
     blog.edit(|blog| blog.field(Blog::posts).remove(7)).unwrap();
     assert!(!json(&blog).contains("hush"));
+}
+
+/// Its JSON has the timestamp as text.
+#[test]
+fn stored_replica_loads() {
+    let blog = Replica::<Blog>::load("phone", stored("replica"));
+    assert_eq!(blog.to_string(), "{posts: {7: {title: draft}}, visits: 9}");
 }
 
 #[test]

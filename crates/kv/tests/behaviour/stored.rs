@@ -39,6 +39,8 @@ fn commands_with_limits_keep_their_format() {
     assert_eq!(decode(&[5, 2, 3, 1, 1, b'k', 1, b'v', 9]), append);
 }
 
+const ID: NodeId = NodeId(0);
+
 /// Long enough after the start for a sole voter to elect itself.
 const NOW: Now = Now::simulated(Time::from_millis(1_000));
 
@@ -57,18 +59,19 @@ fn settle(node: &mut Driver<Kv>) -> Option<Event> {
     last
 }
 
-#[test]
-fn log_with_snapshot_keeps_keys_and_replies() {
-    let id = NodeId(0);
-    let config = Config::new(raft_core::Config::new(id, [id]).unwrap()).value_bytes_max(8).unwrap();
-    let log = fixture::log("log", include_str!("../data/log-55605d8.txt"));
-    let mut node = Driver::<Kv>::recover(id, &config, log, 0).unwrap();
+fn sole_voter() -> Config {
+    Config::new(raft_core::Config::new(ID, [ID]).unwrap())
+}
+
+/// Replays the log in a fixture. Returns a function that executes a request.
+fn open(config: &Config, fixture: &str) -> impl FnMut(Ask) -> Result<Reply, Rejection> + use<> {
+    let mut node = Driver::<Kv>::recover(ID, config, fixture::log("log", fixture), 0).unwrap();
     for time in [Now::simulated(Time::ZERO), NOW] {
         node.wake(time);
     }
     settle(&mut node);
 
-    let mut call = |ask| {
+    move |ask| {
         node.request(Request { id: RequestId(1), ask }, NOW).unwrap();
         node.wake(NOW);
         match settle(&mut node) {
@@ -76,7 +79,13 @@ fn log_with_snapshot_keeps_keys_and_replies() {
             Some(Event::Rejected { rejection, .. }) => Err(rejection),
             other => panic!("unexpected response: {other:?}"),
         }
-    };
+    }
+}
+
+#[test]
+fn log_with_snapshot_keeps_keys_and_replies() {
+    let config = sole_voter().value_bytes_max(8).unwrap();
+    let mut call = open(&config, include_str!("../data/log-55605d8.txt"));
 
     // A retry gets the stored reply, and its operation is ignored.
     for (session, sequence, reply) in [
@@ -96,4 +105,22 @@ fn log_with_snapshot_keeps_keys_and_replies() {
         let value = value.map(Into::into);
         assert_eq!(call(Ask::Get { key: key.into() }), Ok(Reply::Value { value }), "{key}");
     }
+}
+
+/// The node now has the default limits, under which all three appends would succeed.
+#[test]
+fn entries_replay_with_their_own_limits() {
+    let mut call = open(&sole_voter(), include_str!("../data/log-0.2.0.txt"));
+
+    for (session, reply) in [
+        (2, Err(Rejection::SessionClosed)),
+        (3, Ok(Reply::Written)),
+        (4, Err(Rejection::ValueTooLong { bytes_max: 8 })),
+    ] {
+        let session = SessionId(Index(session));
+        let operation = Operation::Delete { key: "a".into() };
+        assert_eq!(call(Ask::Execute { session, sequence: 1, operation }), reply, "{session}");
+    }
+    let value = Some("12345".into());
+    assert_eq!(call(Ask::Get { key: "a".into() }), Ok(Reply::Value { value }));
 }

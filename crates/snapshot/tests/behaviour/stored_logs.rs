@@ -1,7 +1,7 @@
 //! Format compatibility: the logs that earlier releases wrote for each wrapper, and their
 //! snapshots.
 //!
-//! `data/logs.txt` says how each was written. The expected values are those of that release.
+//! `data/logs*.txt` say how each was written. The expected values are those of that release.
 #![cfg(feature = "serde")]
 
 use std::convert::Infallible;
@@ -11,14 +11,15 @@ use snapshot::restore::{CheckedRestore, Restored, RestoredConfig};
 use snapshot::trace::{TraceKind, Traced, TracedConfig};
 use snapshot::verify::Journaled;
 use snapshot::{
-    AbortReason, GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotId, SnapshotMessage,
-    SnapshotRequest, Snapshotting,
+    AbortReason, Checkpointed, GlobalSnapshot, SnapshotConfig, SnapshotError, SnapshotEvent,
+    SnapshotId, SnapshotMessage, SnapshotRequest, Snapshotting, Topology,
 };
 use testkit::fixture::{self, assert_variants};
 use transport::cluster::Cluster;
 use transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 
 const LOGS: &str = include_str!("../data/logs.txt");
+const LOGS_0_2_0: &str = include_str!("../data/logs-0.2.0.txt");
 const A: NodeId = NodeId(0);
 const B: NodeId = NodeId(1);
 
@@ -66,6 +67,13 @@ fn fifo_continues_above_its_stored_incarnation() {
     assert_eq!((node.process().0, node.incarnation()), (14, 2));
     let newest = cluster.nodes()[&A].disk().durable().last().unwrap();
     assert!(newest.record.incarnation >= 4, "{newest:?}");
+}
+
+#[test]
+fn fifo_counts_the_restarts_in_a_randomized_incarnation() {
+    let mut cluster = Cluster::<Fifo<Sum>>::new([A, B], |node| FifoConfig::new(node, [A, B], ()));
+    cluster.replace_disk(A, fixture::records("randomized", LOGS_0_2_0)).unwrap();
+    assert_eq!(cluster.start().unwrap().running(A).unwrap().incarnation(), 4);
 }
 
 #[test]
@@ -143,6 +151,43 @@ fn snapshot_with_message_to_oneself_is_restored() {
     let configs = snapshot.restore_checked(1, [A, B], |_, &sum| ((), vec![sum])).unwrap();
     let cluster = Cluster::<CheckedRestore<Sum>>::new([A, B], |node| configs[&node].clone());
     assert_eq!(cluster.start().unwrap().running(A).unwrap().process().0, 7);
+}
+
+/// `B` has an empty log, so only that of `A` can show that a message may have been lost.
+#[test]
+fn checkpointed_log_tells_whether_the_node_has_used_a_channel() {
+    let loss = AbortReason::LossAtRestart { node: A };
+    for (name, expected) in [("idle", Ok(0)), ("traffic", Err(loss))] {
+        let config = |node| Topology::all_pairs([A, B]).fresh(node, ());
+        let mut cluster = Cluster::<Checkpointed<Sum>>::new([A, B], config);
+        cluster.replace_disk(A, fixture::records(name, LOGS_0_2_0)).unwrap();
+        let mut cluster = cluster.start().unwrap();
+
+        cluster.request(A, SnapshotRequest::Take { id: RequestId(1) }).unwrap();
+        cluster.settle().unwrap();
+        let result = match cluster.take_events(A).pop() {
+            Some(SnapshotEvent::Taken { snapshot, .. }) => Ok(snapshot.states[&A].0),
+            Some(SnapshotEvent::Aborted { reason, .. }) => Err(reason),
+            other => panic!("{name}: {other:?}"),
+        };
+        assert_eq!(result, expected, "{name}");
+    }
+}
+
+#[test]
+fn checkpointed_log_belongs_to_its_checkpoint() {
+    let GlobalSnapshot { id, channels, .. } = origin();
+    let checkpoint = GlobalSnapshot { id, states: [(A, Sum(100)), (B, Sum(100))].into(), channels };
+    let topology = Topology::all_pairs([A, B]);
+    let recover = |config| {
+        let node = Checkpointed::<Sum>::recover(&config, fixture::log("resumed", LOGS_0_2_0));
+        node.map(|node| node.process().0)
+    };
+
+    let restored = topology.restore(A, &checkpoint, |sum: &Sum| ((), vec![sum.0])).unwrap();
+    assert_eq!(recover(restored), Ok(110));
+    let used = SnapshotError::UsedLog { found: Some(id), expected: None };
+    assert_eq!(recover(topology.fresh(A, ())), Err(used));
 }
 
 /// The channels of a stored snapshot hold the messages of the wrappers inside `Snapshotting`, and
