@@ -2,14 +2,16 @@
 //!
 //! `data/directories/README.md` says how they were written.
 
+mod edited;
 pub(crate) mod ledger;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use service::{Node, OnDisk, Origin, Replicated};
+use service::{Error, Failure, Node, OnDisk, Origin, Replicated};
 
 use crate::nodes::Cluster;
+use edited::{Edited, OTHER_REPLIES, OTHER_STATE, OWN_DIGEST};
 use ledger::{DiskLedger, Ledger};
 
 /// Either kind of ledger.
@@ -58,24 +60,49 @@ pub(crate) fn unpack(source: &Path, target: &Path) {
     }
 }
 
-/// Starts a node on a stored directory, and compares its state and its idempotency keys with the
-/// replies of the release that wrote it. Returns its origin.
-fn open<S: Lines>(name: &str) -> Origin {
+/// A cluster whose only node has a copy of a stored directory.
+fn copy_of(name: &str) -> Cluster {
     let cluster = Cluster::new(1);
     unpack(&fixture(name), &cluster.data.path().join("0"));
-    let node = Node::<S>::start(cluster.config(0)).unwrap();
+    cluster
+}
 
+/// The `Context::index` in a line of the ledger.
+fn index_in(line: &str) -> u64 {
+    line.split([' ', '=']).nth(2).unwrap().parse().unwrap()
+}
+
+/// Compares the state and the idempotency keys of a node with the replies of the release that wrote
+/// the fixture `name`. Returns those replies.
+fn assert_contents<S: Lines>(node: &Node<S>, name: &str) -> Vec<String> {
     let replies = fs::read_to_string(fixture(&format!("{name}.txt"))).unwrap();
-    let mut replies: Vec<_> = replies.lines().map(str::to_owned).collect();
+    let replies: Vec<_> = replies.lines().map(str::to_owned).collect();
     assert_eq!(node.read_blocking(S::lines).unwrap(), replies, "{name}");
 
     for reply in replies.iter().filter(|reply| reply.starts_with("key-")) {
         let (key, _) = reply.split_once(' ').unwrap();
-        assert_eq!(node.write_with_key_blocking(key, "retry".to_owned()).as_ref(), Ok(reply));
+        let write = |command: &str| node.write_with_key_blocking(key, command.to_owned());
+        assert_eq!(write(key).as_ref(), Ok(reply));
+
+        // From entry version 4 on, a key has the fingerprint of its command.
+        let has_fingerprint = name.starts_with("0.2.0");
+        let expected = if has_fingerprint { Err(Error::KeyReused) } else { Ok(reply.clone()) };
+        assert_eq!(write("other"), expected, "{name}");
     }
+    replies
+}
+
+/// Starts a node on a stored directory, and checks its contents. Returns its origin.
+fn open<S: Lines>(name: &str) -> Origin {
+    let cluster = copy_of(name);
+    let node = Node::<S>::start(cluster.config(0)).unwrap();
+    let mut replies = assert_contents(&node, name);
 
     // The entries of this release follow the old ones, also after another restart.
-    replies.push(node.write_blocking("new".to_owned()).unwrap());
+    let last = index_in(replies.last().unwrap());
+    let new = node.write_blocking("new".to_owned()).unwrap();
+    assert!((last + 1..last + 100).contains(&index_in(&new)), "{name}: {new} after {last}");
+    replies.push(new);
     assert_eq!(node.status().entry_version, 4, "{name}");
     drop(node);
     let node = Node::<S>::start(cluster.config(0)).unwrap();
@@ -102,7 +129,67 @@ fn directories_of_entry_version_3_are_opened() {
 }
 
 #[test]
+fn directories_of_entry_version_4_are_opened() {
+    assert_eq!(open::<Memory>("0.2.0-memory"), Origin::Empty);
+    assert_eq!(open::<Disk>("0.2.0-disk"), Origin::Empty);
+}
+
+#[test]
 fn restored_directories_keep_their_origin() {
     assert_eq!(open::<Memory>("82da3aaf-memory-restored"), Origin::Backup(6_516_905_296_830));
     assert_eq!(open::<Disk>("82da3aaf-disk-restored"), Origin::Backup(6_486_271_081_151));
+}
+
+#[test]
+fn restored_directories_keep_their_fencing_tokens() {
+    assert!(matches!(open::<Memory>("0.2.0-memory-restored"), Origin::Backup(_)));
+    assert!(matches!(open::<Disk>("0.2.0-disk-restored"), Origin::Backup(_)));
+}
+
+#[test]
+fn backups_keep_the_fingerprints_of_keys() {
+    fn check<S: Lines>(name: &str) {
+        let cluster = Cluster::new(1);
+        let config = cluster.config(0).restore(fixture(&format!("{name}.backup")));
+        assert_contents(&Node::<S>::start(config).unwrap(), name);
+    }
+    check::<Memory>("0.2.0-memory-restored");
+    check::<Disk>("0.2.0-disk-restored");
+}
+
+/// Whether this build passes the replay check on the directory `0.2.0-memory`.
+fn reaches_baseline<const VERSION: u32, const EDITS: u8>() -> bool {
+    let cluster = copy_of("0.2.0-memory");
+    let replayed = Node::<Edited<VERSION, EDITS>>::start(cluster.config(0)).and_then(|node| {
+        let is_serving = node.read_blocking(|_| ()).is_ok();
+        if is_serving { Ok(()) } else { node.stopped_blocking() }
+    });
+    assert!(matches!(replayed, Ok(()) | Err(Failure::Replay { .. })), "{replayed:?}");
+    replayed.is_ok()
+}
+
+/// Each part of the baseline must be readable, and its hash must be computed as before.
+#[test]
+fn stored_baseline_detects_edited_builds() {
+    // The default digest and the shape.
+    assert!(reaches_baseline::<2, 0>());
+    assert!(!reaches_baseline::<2, OTHER_STATE>());
+
+    // The result of `Service::digest` takes precedence.
+    assert!(reaches_baseline::<2, { OTHER_STATE | OWN_DIGEST }>());
+
+    // Under another version, the replies count too.
+    assert!(reaches_baseline::<3, 0>());
+    assert!(!reaches_baseline::<3, OTHER_REPLIES>());
+}
+
+#[test]
+fn stored_database_is_marked_as_in_use() {
+    let cluster = Cluster::new(1);
+    let directory = cluster.data.path().join("0");
+    fs::create_dir(&directory).unwrap();
+    unpack(&fixture("0.2.0-disk/state"), &directory.join("state"));
+
+    let failure = Node::<Disk>::start(cluster.config(0).import()).unwrap_err().to_string();
+    assert!(failure.contains("was not shut down"), "{failure}");
 }
