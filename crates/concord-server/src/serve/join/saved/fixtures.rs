@@ -18,7 +18,7 @@ fn member_ids(options: &Serve) -> Vec<u32> {
 
 #[test]
 fn finished_joins_of_releases_open() {
-    let releases = ["b2d9a5f", "91fbe0d5", "0.1.1", "0.1.2", "0.1.4", "0.1.7"];
+    let releases = ["b2d9a5f", "91fbe0d5", "0.1.1", "0.1.2", "0.1.4", "0.1.7", "0.2.0"];
     let clusters = releases.map(|release| (release, "l'été"));
     for (release, cluster) in [("55605d8", "concord")].into_iter().chain(clusters) {
         let (options, saved) = read(&format!("serve-{release}"));
