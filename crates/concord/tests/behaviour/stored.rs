@@ -58,6 +58,9 @@ fn shards_are_merged() {
     for name in ["holds", "violated", "sim"] {
         assert_same_json("merge", &format!("shards-55605d8/{name}.shards"));
     }
+    for name in ["ambiguous", "sim"] {
+        assert_same_json("merge", &format!("shards-0.2.0/{name}.shards"));
+    }
 }
 
 #[test]
@@ -99,5 +102,22 @@ fn redis_replay_file_with_window_is_shown() {
     assert_eq!(output.code, 3, "{output:?}");
     for part in ["all faults healed", " response r", "Not the recorded run", rule] {
         assert!(output.out.contains(part), "{part}: {}", output.out);
+    }
+}
+
+/// Only the build that wrote a file must repeat its run, but every later one shows a run.
+#[test]
+fn replay_files_of_0_2_0_are_shown() {
+    for (name, rule) in [
+        ("raft", "election-quorum"),
+        ("paxos", "proposal-is-safe"),
+        ("strong", "acknowledged-is-durable"),
+        ("snapshot", "orphan"),
+        ("variants", "pre-vote"),
+    ] {
+        let path = data(&format!("replay/{name}-0.2.0.json"));
+        let output =
+            concord(&temp_dir("stored"), &["replay", path.to_str().expect("a UTF-8 path")]);
+        assert!(matches!(output.code, 1 | 3) && output.out.contains(rule), "{name}: {output:?}");
     }
 }
