@@ -297,8 +297,7 @@ impl<A: FromStr + Ord + Clone> FromStr for Roster<A> {
 }
 
 impl<A> Roster<A> {
-    /// Parses a clock of this roster. Text without an epoch, as `Display` prints it, gets the epoch
-    /// of the roster.
+    /// Parses a clock of this roster. Text without an epoch gets the epoch of the roster.
     ///
     /// # Errors
     ///
@@ -321,7 +320,7 @@ impl<A> Roster<A> {
     }
 }
 
-/// Parses either `Display` format: `epoch 3: [1, 0, 4]` (`{:#}`) or `[1, 0, 4]` (`{}`).
+/// Parses the `Display` format: `epoch 3: [1, 0, 4]` or `[1, 0, 4]`.
 ///
 /// Text without an epoch is read in epoch 0. [`Roster::parse_clock`] reads it in the epoch of a
 /// roster.
@@ -335,7 +334,7 @@ impl<A> Roster<A> {
 ///
 /// assert_eq!("[1, 0, 4]".parse(), VectorClock::from_counters(&[1, 0, 4]));
 /// let clock = clocks::Roster::new(3, ["a", "b"])?.clock();
-/// assert_eq!(format!("{clock:#}").parse(), Ok(clock));
+/// assert_eq!(clock.to_string().parse(), Ok(clock));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
 impl FromStr for VectorClock {

@@ -289,8 +289,9 @@ fn parse_clock_uses_roster_epoch() {
     let roster = roster(&["a", "b"]);
     let mut clock = roster.clock();
     clock.tick(0).unwrap();
+    assert_eq!(clock.to_string(), "epoch 4: [1, 0]");
     assert_eq!(format!("{clock:#}"), "epoch 4: [1, 0]");
-    assert_eq!(format!("{clock:#}").parse(), Ok(clock.clone()));
+    assert_eq!(clock.to_string().parse(), Ok(clock.clone()));
     for text in ["[1, 0]", "epoch 4: [1, 0]", "[1]", "[1, 0, 0]"] {
         assert_eq!(roster.parse_clock(text), Ok(clock.clone()));
         assert_eq!(roster.parse_clock(text).unwrap().slots(), 2);
