@@ -2,7 +2,7 @@
 
 use core::fmt::{self, Debug};
 
-use transport::internal::with_weakness;
+use transport::with_weakness;
 
 use crate::{Clients, Explorable, ExploreError, Explored, Explorer};
 

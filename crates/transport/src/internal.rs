@@ -7,6 +7,3 @@ pub use separate::Separate;
 
 mod sorted;
 pub use sorted::{SortedMap, SortedSet};
-
-#[cfg(feature = "weaken")]
-pub use crate::weakness::with_weakness;

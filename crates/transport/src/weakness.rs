@@ -52,8 +52,7 @@ pub fn weakness(name: &'static str) -> bool {
 ///
 /// ```
 /// // Also needs the feature `weaken`.
-/// use transport::internal::with_weakness;
-/// use transport::weakness;
+/// use transport::{weakness, with_weakness};
 /// let (is_injected, was_queried) =
 ///     with_weakness("votes-twice-in-a-term", || weakness("votes-twice-in-a-term"));
 /// assert!(is_injected && was_queried);

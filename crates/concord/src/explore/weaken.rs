@@ -3,7 +3,7 @@
 use concord_models::explore::weaknesses::{self, Weakness};
 use concord_models::explore::{Found, Run, System, wrap};
 use serde_json::json;
-use transport::internal::with_weakness;
+use transport::with_weakness;
 
 use super::limits::Watchdog;
 use super::page::Page;

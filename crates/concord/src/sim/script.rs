@@ -6,7 +6,7 @@ use std::path::Path;
 
 use concord_models::explore::weaknesses;
 use concord_models::script::{BYTES_MAX, End, Played, Script};
-use transport::internal::with_weakness;
+use transport::with_weakness;
 
 use super::trace::{LEGEND, print};
 use crate::exit::{BadInput, Ending};

@@ -33,7 +33,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{Fault, FaultPlan, FaultSet, Outage, Tape};
 use simulator_lifecycle::Plan;
 use transport::environment::Choose;
-use transport::internal::with_weakness;
+use transport::with_weakness;
 
 use super::life_cycle;
 use super::systems::Protocol;
