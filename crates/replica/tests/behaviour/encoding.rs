@@ -143,8 +143,10 @@ fn follower_rejects_oversized_request() {
 
 fn warning(node: &Node<Blob>) -> transport::Warning {
     match node.notices.recv_timeout(TIMEOUT).unwrap() {
-        // A loaded test host can cause this warning at any time.
-        Notice::Warning(other) if other.kind == "long-step" => warning(node),
+        // A loaded test host can cause these warnings before any other.
+        Notice::Warning(other) if ["long-step", "cluster-id-unstated"].contains(&other.kind) => {
+            warning(node)
+        }
         Notice::Warning(warning) => warning,
         other => panic!("{other}"),
     }

@@ -14,7 +14,8 @@
 //!
 //! A follower that falls behind may still have accepted writes. The leader has sent their entries,
 //! but a snapshot can overtake those on the link. So the follower does not complete a snapshot until
-//! these writes have ended, or its state stops advancing.
+//! these writes have ended, or its state stops advancing. A request that is safe to repeat delays no
+//! snapshot, because a further copy gets its result.
 //!
 //! # State
 //!
@@ -153,7 +154,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     fn expects_entries(&self, now: Time) -> bool {
         let is_probe = |attempt| self.forwarding.catch_up.is_some_and(|it| it.precedes(attempt));
         self.is_advancing(now)
-            && self.open.iter().any(|open| match open.stage() {
+            && self.open.iter().filter(|it| !M::is_read(&it.ask)).any(|open| match open.stage() {
                 Stage::Forwarded(attempt, _) => !is_probe(attempt) && !open.is_waiter(),
                 stage => matches!(stage, Stage::Committed(_)),
             })
