@@ -92,8 +92,8 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Whether `node` leads, and needs a write from the operator to keep its backlog. Until the late
-    /// node has its snapshot, the clients provide no load, because they soon all wait at that node.
+    /// Whether `node` leads, and needs a write from the operator to keep its backlog. The clients provide
+    /// no load while a follower is slow or lacks its snapshot, because they soon all wait at that node.
     pub(super) fn needs_write(&self, node: NodeId, cx: &Cx<'_>) -> bool {
         let is_behind = |late: NodeId| cx.is_up(late) && self.nodes[late.0 as usize].applied == 0;
         let Some(raft) = cx.process(node).map(Server::raft) else {
@@ -101,7 +101,7 @@ impl<'a> Load<'a> {
         };
 
         let backlog = raft.log().last().index.0.saturating_sub(self.nodes[node.0 as usize].applied);
-        self.late.is_some_and(is_behind)
+        (self.late.is_some_and(is_behind) || self.slow.is_some_and(|slow| slow != node))
             && raft.leader() == Some(node)
             && backlog <= SNAPSHOT_ENTRIES
     }
