@@ -329,12 +329,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.note_result(room, open.started, cx);
         }
 
+        let sends_result = open.needs_reply && matches!(open.stage(), Stage::Write(_));
         let Open { origin, ask, .. } = open;
         let event = match (origin, resolution) {
             (Origin::Peer(node, attempt), outcome) => {
                 // Only a write can start a lease. For other replies, the machine's timestamp may be
                 // stale.
-                if matches!(outcome, Resolution::Committed(_)) {
+                if matches!(outcome, Resolution::Committed(_))
+                    || sends_result && outcome.is_success()
+                {
                     self.note_reply(node, cx.now());
                 }
                 return self.respond(node, Answer { attempt, outcome }, after, cx);

@@ -7,8 +7,8 @@
 //! | the state reaches that position | a read is served; a write that is still open ends as unknown |
 //!
 //! So a write needs no response, and survives a change of leader. A reply crosses a link only if the
-//! leader has planned it, or if its node may never get the entry: one that is no longer a member, has a
-//! full disk, or is behind and has sent a follow-up or its address.
+//! leader has planned it, or if its node may never get the entry: one that is no longer a member, or one
+//! that is behind and has a full disk, or has sent a follow-up or its address.
 //!
 //! # Invariant
 //!

@@ -10,7 +10,7 @@
 //! | is being probed, or begins to catch up | holds them, for up to half a timeout | unchanged |
 //! | lacks more, needs a snapshot, or reports a backlog (`lag`) while the leader has applied its log | responds with `Behind` | paused for [`PROBE_PAUSE`], and then single until a request is accepted |
 //! | replays its log, loads a snapshot, or has awaited a position for half a timeout | | paused |
-//! | has a full disk, and so may get no entries | accepts its requests, and sends their replies | full |
+//! | has a full disk | accepts its requests, and sends their replies if it is behind | full |
 //!
 //! A follower that falls behind may still have accepted writes. The leader has sent their entries,
 //! but a snapshot can overtake those on the link. So the follower does not complete a snapshot until
@@ -63,30 +63,36 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         command: Option<&M::Command>,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        let Some(open @ &Open { origin: Origin::Peer(node, _), needs_reply: false, .. }) =
-            self.open.get(ticket)
-        else {
+        let Some(open @ &Open { origin: Origin::Peer(node, _), .. }) = self.open.get(ticket) else {
             return false;
         };
-        match self.raft.distance_of(node, self.open.admission.leader_window_bytes()) {
-            Some(Distance::Applying) if self.has_unapplied_entries() => return false,
+        let needs_reply = match self
+            .raft
+            .distance_of(node, self.open.admission.leader_window_bytes())
+        {
+            Some(Distance::Applying) if self.has_unapplied_entries() => false,
             Some(Distance::Near) | None => {
                 if command.is_none() && self.raft.has_unsent_entries(node) {
                     self.call_raft(cx, |raft, cx| raft.send_log_to(node, cx));
                 }
-                return false;
+                false
             }
+            _ if open.needs_reply => true,
             // The leader may need the address to reach that node.
-            _ if M::is_follow_up(&open.ask) || command.is_some_and(M::records_address) => {
-                self.open.get_mut(ticket).into_iter().for_each(|open| open.needs_reply = true);
-                return false;
-            }
+            _ if M::is_follow_up(&open.ask) || command.is_some_and(M::records_address) => true,
             Some(Distance::Unknown) if open.deadline.is_some_and(|it| it.is_fresh(cx.now())) => {
                 self.sweep.schedule_by(cx.now() + RETRY_DELAY);
+                return true;
             }
-            Some(_) => self.complete(ticket, Resolution::Behind, Token::NONE, cx),
+            Some(_) => {
+                self.complete(ticket, Resolution::Behind, Token::NONE, cx);
+                return true;
+            }
+        };
+        if let Some(open) = self.open.get_mut(ticket) {
+            open.needs_reply = needs_reply;
         }
-        true
+        false
     }
 
     /// Records the leader's verdict that this node is behind.
@@ -106,7 +112,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.forwarding.catch_up.take_if(|it| it.precedes(attempt));
     }
 
-    /// Whether this node asks the leader for the replies to its requests. With follower reads, the
+    /// Whether this node asks the leader for replies, in case it is behind. With follower reads, the
     /// machine may rely on its own state after a reply.
     #[inline]
     pub(crate) fn asks_for_replies<P: Process>(&self, cx: &Context<'_, P>) -> bool {
