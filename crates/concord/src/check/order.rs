@@ -5,7 +5,7 @@
 //! | ascend, and some are equal | the lines | the timestamps: logs were merged by time |
 //! | decrease | the timestamps | the lines: the clocks of the clients differ |
 //! | decrease, in concatenated logs | the timestamps | |
-//! | decrease, and each operation was logged after it had ended | the timestamps | |
+//! | decrease, and each operation, not a transaction, was logged after it had ended | the timestamps | |
 //!
 //! An `index` and Jepsen's formats define the order at equal timestamps. Whole operations have only
 //! their timestamps. A shard sees only the calls of other keys, so it cannot recognize the last row.
@@ -52,18 +52,27 @@ pub(super) fn other(input: &Input, part: Option<&Part>) -> Option<Order> {
 /// is behind could make an operation begin before an earlier one has ended. But two clocks cannot
 /// each be behind the other.
 fn is_logged_late(recorded: &Recorded) -> bool {
-    let mut calls = Vec::new();
-    for_each_call(recorded, |process, line, [start_ns, end_ns], _| {
-        calls.push((line, process, start_ns, end_ns));
-    });
+    // A history of transactions does not keep the lines of completions.
+    let Recorded::Operations(history) = recorded else {
+        return false;
+    };
+    let call = |id| {
+        let (process, _, times) = history.outline_of(id)?;
+        Some((history.line_of(id)?, history.end_line_of(id), process, times))
+    };
+    let mut calls: Vec<_> =
+        (0..history.operations_count()).map(OperationId).filter_map(call).collect();
     calls.sort_unstable();
-    if calls.array_windows().any(|[(line, ..), (next_line, ..)]| next_line - line < 2) {
+    if calls
+        .array_windows()
+        .any(|[(_, end_line, ..), (next_line, ..)]| *end_line >= Some(*next_line))
+    {
         return false;
     }
 
     let mut is_behind = BTreeSet::new();
     let mut latest_end = None;
-    for (_, process, start_ns, end_ns) in calls {
+    for (_, _, process, [start_ns, end_ns]) in calls {
         if let (Some(start_ns), Some((latest_ns, other))) = (start_ns, latest_end)
             && start_ns < latest_ns
             && process != other
@@ -76,33 +85,6 @@ fn is_logged_late(recorded: &Recorded) -> bool {
         latest_end = latest_end.max(end_ns.map(|end_ns| (end_ns, process)));
     }
     false
-}
-
-/// Visits the arguments of [`Spans::add`] for each operation or transaction.
-fn for_each_call(
-    recorded: &Recorded,
-    mut visit: impl FnMut(ProcessId, u64, [Option<u64>; 2], bool),
-) {
-    match recorded {
-        Recorded::Operations(history) => {
-            for id in (0..history.operations_count()).map(OperationId) {
-                if let Some(((process, function, times), line)) =
-                    history.outline_of(id).zip(history.line_of(id))
-                {
-                    visit(process, line, times, is_update(function));
-                }
-            }
-        }
-        Recorded::Transactions(history) => {
-            for (id, header) in (0..).map(OperationId).zip(history.headers()) {
-                if let Some(line) = history.line(id) {
-                    let process = history.process(header.session);
-                    visit(process, line, [header.call.time_ns, header.end_time_ns], true);
-                }
-            }
-        }
-        _ => {}
-    }
 }
 
 /// Applies `--order times`.
@@ -150,9 +132,26 @@ impl Span {
 impl Spans {
     fn of(recorded: &Recorded) -> Self {
         let mut spans = Self::default();
-        for_each_call(recorded, |process, line, times, is_update| {
-            spans.add(process, line, times, is_update);
-        });
+        match recorded {
+            Recorded::Operations(history) => {
+                for id in (0..history.operations_count()).map(OperationId) {
+                    if let Some(((process, function, times), line)) =
+                        history.outline_of(id).zip(history.line_of(id))
+                    {
+                        spans.add(process, line, times, is_update(function));
+                    }
+                }
+            }
+            Recorded::Transactions(history) => {
+                for (id, header) in (0..).map(OperationId).zip(history.headers()) {
+                    if let Some(line) = history.line(id) {
+                        let process = history.process(header.session);
+                        spans.add(process, line, [header.call.time_ns, header.end_time_ns], true);
+                    }
+                }
+            }
+            _ => {}
+        }
         spans
     }
 

@@ -138,12 +138,24 @@ fn skewed_clock_is_ambiguous() {
 fn operations_logged_late_are_not_ambiguous() {
     let log = "1 get x null ok 1 20 30; 0 put x 1 ok 1 10 40; 1 get x null ok 1 35 50";
     assert_code(&events(log), "", 0);
-    assert_code(&transactions(log), "", 0);
 
     // The clock of client 1 may be behind.
     let skewed = "0 put x 1 ok 1 10 40; 1 get x null ok null 20 30; \
                   0 get x null ok 1 50 80; 1 get x null ok 1 60 70";
     assert_ambiguous(&events(skewed), "", [("--order times", 0), ("--order lines", 1)]);
+}
+
+#[test]
+fn blank_lines_do_not_hide_overlap() {
+    // The clock of client 1 is 15 behind.
+    let log = "0 put x 1 ok 1 100 150; 1 get x null ok null 95 125; \
+               1 get x null ok 1 185 245; 0 get x null ok 1 205 230; \
+               0 put x 2 ok 2 310 330; 1 get x null ok 2 297 301";
+    let log = events(log);
+    let lines: Vec<&str> = log.lines().collect();
+    let nested = lines.chunks(4).flat_map(|it| [it[0], it[2], it[3], it[1]]);
+    let spaced = nested.collect::<Vec<_>>().join("\n\n");
+    assert_ambiguous(&spaced, "", [("--order times", 1), ("--order lines", 0)]);
 }
 
 #[test]

@@ -343,6 +343,14 @@ impl History {
         self.lines.get(*call as usize)
     }
 
+    /// The line of an operation's completion, if it has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end_line_of(&self, operation: OperationId) -> Option<u64> {
+        let [_, end] = self.pairs.get(operation.0)?;
+        self.lines.get(*end as usize)
+    }
+
     /// The line of the event at this position in its file, from 1.
     #[must_use]
     pub fn line(&self, position: u64) -> Option<u64> {
