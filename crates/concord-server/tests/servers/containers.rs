@@ -328,16 +328,17 @@ fn restore_script_replaces_volume_only_with_whole_archive() {
     fs::create_dir_all(volume.join("lost+found")).expect("a directory");
     fs::write(volume.join("1.log"), [1; 4_096]).expect("a file");
     fs::write(volume.join("identity"), "saved").expect("a file");
+    fs::write(volume.join("member"), "1").expect("a file");
     let saved = run("save", b"").stdout;
     fs::rename(volume.join("1.log"), volume.join("2.log")).expect("a rename");
 
-    // `tar` accepts an archive that ends between two files, as the last of these does.
-    for len in [0, 1_000, 512 + 4_096] {
+    // `tar` accepts an archive that ends between two files, as the last two of these do.
+    for len in [0, 1_000, 512 + 4_096, 512 + 4_096 + 1_024] {
         assert!(!run("restore", &saved[..len]).status.success(), "{len}");
-        assert_eq!(names(), ["2.log", "identity", "lost+found"], "{len}");
+        assert_eq!(names(), ["2.log", "identity", "lost+found", "member"], "{len}");
     }
     assert!(run("restore", &saved).status.success());
-    assert_eq!(names(), ["1.log", "identity", "lost+found"]);
+    assert_eq!(names(), ["1.log", "identity", "lost+found", "member"]);
 }
 
 #[test]
