@@ -204,8 +204,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let resend_due = resend_due(open, view).filter(|_| view.advanced_at > open.started);
         let due = timeout_due(open, view).into_iter().chain(resend_due).min()?;
         let is_unexplained = self.timeouts.backlog.echoed_to < due && due <= now;
+        let is_link_busy = now < view.advanced_at.plus_nanos(open.deadline?.half_timeout_ns());
         // The leader may seem lost, if an append takes longer than the election timeout.
-        (attempt.term == view.term && is_unexplained && self.is_advancing(now)).then_some(attempt)
+        (attempt.term == view.term && is_unexplained && is_link_busy).then_some(attempt)
     }
 
     /// Checks one request, in a sweep that began with `view`.
