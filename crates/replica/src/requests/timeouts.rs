@@ -106,6 +106,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// rejected or held.
     pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         self.sweep.begin();
+        // The message that names the leader may also have begun a replay.
+        if W::IS_ROUTED {
+            self.update_pace(cx);
+        }
         let view = self.view(cx);
         let moves = self.timeouts.backlog.take_moves();
         let mut overdue = None;
