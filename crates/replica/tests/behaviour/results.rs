@@ -156,6 +156,46 @@ fn long_catch_up_extends_no_wait() {
     assert!(job.latency() < 4 * SECOND + SECOND / 5, "{job:?}");
 }
 
+/// A cluster with 15 s of commands in its log.
+fn slow_to_replay() -> Testbed<Counters> {
+    let hardware = Hardware { apply_time: Duration::from_millis(50), ..Hardware::lan(3, 100) };
+    let mut testbed = Testbed::new(Counters::default(), hardware);
+    testbed.offer(&[load(Work::write(100), Entry::Leader, 15)], 20 * SECOND);
+    testbed
+}
+
+/// Restarts a node, and returns the first attempt of a job that it gets at once.
+fn first_job_after_restart(testbed: &mut Testbed<Counters>, entry: Entry) -> Ended {
+    let node = testbed.nodes(entry)[0];
+    testbed.links().stop(node);
+    testbed.links().heal();
+    testbed.links().restart(node);
+    testbed.burst(JOB, entry, 1);
+    testbed.drain();
+    *testbed.ended.iter().find(|it| it.work == JOB).unwrap()
+}
+
+#[test]
+fn request_does_not_wait_for_replay() {
+    let job = first_job_after_restart(&mut slow_to_replay(), Entry::Follower);
+    assert_eq!(job.outcome, Outcome::Overloaded);
+    assert!(job.latency() < 4 * SECOND + SECOND / 5, "{job:?}");
+}
+
+/// The first message of the new leader does not match the log, so it begins no replay.
+#[test]
+fn request_does_not_wait_for_replay_of_former_leader() {
+    let mut testbed = slow_to_replay();
+    let leader = testbed.nodes(Entry::Leader)[0];
+    testbed.links().partition(&[leader]);
+    testbed.burst(Work::write(100), Entry::Leader, 1);
+    testbed.offer(&[], 30 * SECOND);
+
+    let job = first_job_after_restart(&mut testbed, Entry::Leader);
+    assert_eq!(job.outcome, Outcome::Overloaded);
+    assert!(job.latency() < 4 * SECOND + SECOND / 5, "{job:?}");
+}
+
 /// The follower's acknowledgements stop, as they do while its disk stalls.
 #[test]
 fn follower_that_acknowledges_nothing_loses_no_job() {
