@@ -9,6 +9,9 @@ use transport::{FinalEvent, NodeId, RequestId};
 
 use crate::{Announcement, GlobalSnapshot, MessageCounts, MessageNumber, SnapshotId};
 
+#[cfg(feature = "serde")]
+mod outcome;
+
 /// A message of the inner process or of the snapshot protocol. Both share one FIFO channel.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -82,6 +85,16 @@ pub struct Report<S, M> {
     /// The incarnation of the participant.
     pub incarnation: u64,
     /// The local snapshot, or the reason for the abort.
+    #[cfg_attr(
+        feature = "serde",
+        serde(
+            with = "outcome",
+            bound(
+                serialize = "S: serde::Serialize, M: serde::Serialize",
+                deserialize = "S: serde::Deserialize<'de>, M: serde::Deserialize<'de>"
+            )
+        )
+    )]
     pub outcome: Result<LocalState<S, M>, AbortReason>,
 }
 

@@ -29,6 +29,7 @@ mod small_messages;
 mod stacks;
 mod stored;
 mod stored_logs;
+mod stored_messages;
 mod tally;
 mod traced;
 mod verifier;

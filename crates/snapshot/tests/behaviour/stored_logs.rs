@@ -25,7 +25,7 @@ const B: NodeId = NodeId(1);
 
 /// Adds the numbers that it receives, and stores each sum.
 #[derive(Clone, Debug)]
-struct Sum(u64);
+pub(crate) struct Sum(pub(crate) u64);
 
 impl Process for Sum {
     type Message = u64;
