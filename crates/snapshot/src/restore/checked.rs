@@ -29,7 +29,7 @@ use crate::recovery::Order;
 /// interrupted at the cut. Keep its configuration: a restart needs it too.
 ///
 /// **Stop all old nodes and drain the network first.** Messages carry no generation, so one from
-/// before the restore would be delivered as a new one.
+/// before the restore would be delivered as a new one. [`Checkpointed`](crate::Checkpointed) drops it.
 ///
 /// The messages in transit are delivered only once, so the process must persist their effects.
 ///
