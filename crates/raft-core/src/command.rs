@@ -41,6 +41,7 @@ use transport::NodeId;
 /// impl raft_core::Command for Put {}
 /// assert_eq!(raft_core::Command::weight_bytes(&Put("x = 1".into())), 5);
 /// ```
+// `'static` lets recovery downcast the commands of `Config::import`: `Config` has no type parameter.
 pub trait Command: Sized + 'static {
     /// Whether to check that each command survives encoding and decoding before it enters the log
     /// or a snapshot. A command that fails is rejected with
