@@ -5,7 +5,7 @@
 //! | ascend, and some are equal | the lines | the timestamps: logs were merged by time |
 //! | decrease | the timestamps | the lines: the clocks of the clients differ |
 //! | decrease, in concatenated logs | the timestamps | |
-//! | decrease, and each operation, not a transaction, was logged after it had ended | the timestamps | |
+//! | decrease, and each operation was logged after it had ended | the timestamps | |
 //!
 //! An `index` and Jepsen's formats define the order at equal timestamps. Whole operations have only
 //! their timestamps. A shard sees only the calls of other keys, so it cannot recognize the last row.
@@ -52,27 +52,13 @@ pub(super) fn other(input: &Input, part: Option<&Part>) -> Option<Order> {
 /// is behind could make an operation begin before an earlier one has ended. But two clocks cannot
 /// each be behind the other.
 fn is_logged_late(recorded: &Recorded) -> bool {
-    // A history of transactions does not keep the lines of completions.
-    let Recorded::Operations(history) = recorded else {
+    let Some(calls) = serial_calls(recorded) else {
         return false;
     };
-    let call = |id| {
-        let (process, _, times) = history.outline_of(id)?;
-        Some((history.line_of(id)?, history.end_line_of(id), process, times))
-    };
-    let mut calls: Vec<_> =
-        (0..history.operations_count()).map(OperationId).filter_map(call).collect();
-    calls.sort_unstable();
-    if calls
-        .array_windows()
-        .any(|[(_, end_line, ..), (next_line, ..)]| *end_line >= Some(*next_line))
-    {
-        return false;
-    }
 
     let mut is_behind = BTreeSet::new();
     let mut latest_end = None;
-    for (_, _, process, [start_ns, end_ns]) in calls {
+    for Call { process, times: [start_ns, end_ns], .. } in calls {
         if let (Some(start_ns), Some((latest_ns, other))) = (start_ns, latest_end)
             && start_ns < latest_ns
             && process != other
@@ -85,6 +71,77 @@ fn is_logged_late(recorded: &Recorded) -> bool {
         latest_end = latest_end.max(end_ns.map(|end_ns| (end_ns, process)));
     }
     false
+}
+
+/// An operation or a transaction.
+struct Call {
+    line: Option<u64>,
+    /// `None` for a transaction, and for an operation without a completion.
+    end_line: Option<u64>,
+    process: ProcessId,
+    times: [Option<u64>; 2],
+}
+
+/// The calls in the order of their lines, unless one is between the two lines of another.
+fn serial_calls(recorded: &Recorded) -> Option<Vec<Call>> {
+    let mut calls = Vec::new();
+    match recorded {
+        Recorded::Operations(history) => {
+            for id in (0..history.operations_count()).map(OperationId) {
+                let (process, _, times) = history.outline_of(id)?;
+                let end_line = history.end_line_of(id);
+                calls.push(Call { line: history.line_of(id), end_line, process, times });
+            }
+        }
+        Recorded::Transactions(history) if !history.has_overlapping_lines() => {
+            for (id, header) in (0..).map(OperationId).zip(history.headers()) {
+                let process = history.process(header.session);
+                let times = [header.call.time_ns, header.end_time_ns];
+                calls.push(Call { line: history.line(id), end_line: None, process, times });
+            }
+        }
+        _ => return None,
+    }
+
+    calls.sort_unstable_by_key(|call| call.line);
+    calls.array_windows().all(|[call, next]| call.end_line < next.line).then_some(calls)
+}
+
+/// Whether only completions have timestamps, and an operation that follows another in the lines has
+/// an earlier one. The lines may then be out of order, but no other order can be checked.
+pub(super) fn is_contradicted(input: &Input) -> bool {
+    struct Ended {
+        end_ns: u64,
+        call: u64,
+        end: u64,
+    }
+
+    let mut ended: Vec<Ended> = match &input.recorded {
+        _ if input.has_indexes => return false,
+        Recorded::Operations(history) => (0..history.operations_count())
+            .map(OperationId)
+            .filter_map(|id| {
+                let (_, _, [None, Some(end_ns)]) = history.outline_of(id)? else { return None };
+                Some(Ended { end_ns, call: history.line_of(id)?, end: history.end_line_of(id)? })
+            })
+            .collect(),
+        Recorded::Transactions(history) if !history.is_sorted_by_time() => (history
+            .headers()
+            .iter())
+        .filter(|it| it.call.time_ns.is_none())
+        .filter_map(|it| {
+            Some(Ended { end_ns: it.end_time_ns?, call: it.call.position, end: it.end_position })
+        })
+        .collect(),
+        _ => return false,
+    };
+
+    ended.sort_unstable_by_key(|it| (it.end_ns, it.call));
+    let mut last_call = 0;
+    ended.iter().any(|it| {
+        last_call = last_call.max(it.call);
+        it.end < last_call
+    })
 }
 
 /// Applies `--order times`.

@@ -154,13 +154,19 @@ impl Subject<'_> {
         let exercise = input.as_ref().and_then(|input| input.exercise);
         let has_transactions =
             input.as_ref().is_some_and(|it| matches!(it.recorded, Recorded::Transactions(_)));
-        let other_order = input.as_ref().filter(|_| guesses_order(options));
-        let other_order = other_order.and_then(|input| order::other(input, part.as_ref()));
+        let unordered = input.as_ref().filter(|_| guesses_order(options));
+        let other_order = unordered.and_then(|input| order::other(input, part.as_ref()));
+        let is_contradicted = unordered.is_some_and(order::is_contradicted);
         let read_seconds = start.elapsed().as_secs_f64();
 
         let title = candidate.path.display().to_string();
         let found = file::decide(options, &title, input, *memory, part.as_ref());
-        let mut finding = found.map_err(|error| BadInput::at(title, error))?;
+        let mut finding = found.map_err(|error| BadInput::at(&title, error))?;
+        if is_contradicted && finding.verdict == Ending::Violated {
+            let message = "violated if the lines are in real-time order (--order lines), but the \
+                           timestamps of the completions contradict that order";
+            return Err(BadInput::at(title, message));
+        }
         finding.seconds += read_seconds;
         finding.report.annotate(annotations.unwrap_or_default());
 

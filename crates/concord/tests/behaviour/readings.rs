@@ -138,11 +138,14 @@ fn skewed_clock_is_ambiguous() {
 fn operations_logged_late_are_not_ambiguous() {
     let log = "1 get x null ok 1 20 30; 0 put x 1 ok 1 10 40; 1 get x null ok 1 35 50";
     assert_code(&events(log), "", 0);
+    assert_code(&transactions(log), "", 0);
 
     // The clock of client 1 may be behind.
     let skewed = "0 put x 1 ok 1 10 40; 1 get x null ok null 20 30; \
                   0 get x null ok 1 50 80; 1 get x null ok 1 60 70";
-    assert_ambiguous(&events(skewed), "", [("--order times", 0), ("--order lines", 1)]);
+    for text in [events(skewed), transactions(skewed)] {
+        assert_ambiguous(&text, "", [("--order times", 0), ("--order lines", 1)]);
+    }
 }
 
 #[test]
@@ -151,11 +154,35 @@ fn blank_lines_do_not_hide_overlap() {
     let log = "0 put x 1 ok 1 100 150; 1 get x null ok null 95 125; \
                1 get x null ok 1 185 245; 0 get x null ok 1 205 230; \
                0 put x 2 ok 2 310 330; 1 get x null ok 2 297 301";
-    let log = events(log);
-    let lines: Vec<&str> = log.lines().collect();
-    let nested = lines.chunks(4).flat_map(|it| [it[0], it[2], it[3], it[1]]);
-    let spaced = nested.collect::<Vec<_>>().join("\n\n");
-    assert_ambiguous(&spaced, "", [("--order times", 1), ("--order lines", 0)]);
+    for log in [events(log), transactions(log)] {
+        let lines: Vec<&str> = log.lines().collect();
+        let nested = lines.chunks(4).flat_map(|it| [it[0], it[2], it[3], it[1]]);
+        let spaced = nested.collect::<Vec<_>>().join("\n\n");
+        assert_ambiguous(&spaced, "", [("--order times", 1), ("--order lines", 0)]);
+    }
+}
+
+#[test]
+fn timestamps_of_completions_alone_leave_order_of_lines() {
+    let stamped = |text: String| text.replace(r#","time":0"#, "").replace("time", "timestamp");
+    let shared = "0 put x 1 ok 1 0 20; 1 get x null ok 1 0 19; 0 get x null ok 1 0 30";
+    let stale = "0 put x 1 ok 1 0 20; 1 get x null ok null 0 19; 0 get x null ok null 0 30";
+    let concatenated = "0 put x 1 ok 1 0 10; 0 put x 2 ok 2 0 30; 1 get x null ok 2 0 20";
+    for format in [events, transactions] {
+        for (log, code) in [(shared, 0), (stale, 2), (concatenated, 2)] {
+            assert_code(&stamped(format(log)), "", code);
+        }
+
+        // The timestamps decrease only between operations that overlap.
+        let text = stamped(format(stale));
+        let mut lines: Vec<&str> = text.lines().collect();
+        lines.swap(1, 2);
+        assert_code(&lines.join("\n"), "", 1);
+    }
+    assert_eq!(merge(&stamped(events(shared))).code, 0);
+
+    // If calls have timestamps, one that is missing does not make the others irrelevant.
+    assert_code(&events("0 put x 1 ok 1 10 40; 1 get x null ok 1 20 30; 0 put x 2 ok 2"), "", 2);
 }
 
 #[test]

@@ -39,6 +39,8 @@ pub(super) struct Assembler {
     anonymous_count: u64,
     position: u64,
     clock: TimestampCheck,
+    last_invoked: Option<OperationId>,
+    has_overlapping_lines: bool,
     /// Whether the first event was a completion without a call.
     has_no_calls: bool,
     /// For a file without calls, the last completion of each process.
@@ -55,6 +57,8 @@ impl Assembler {
             anonymous_count: 0,
             position: 0,
             clock: TimestampCheck::default(),
+            last_invoked: None,
+            has_overlapping_lines: false,
             has_no_calls: false,
             last: IndexedMap::new(),
         }
@@ -76,6 +80,9 @@ impl Assembler {
         let at = Moment { position: self.position, time_ns: event.time_ns };
         self.position = self.position.saturating_add(1);
         self.clock.tick(event.time_ns, event.line);
+        if let Some(process) = event.process {
+            self.clock.track(process, event.kind, event.time_ns, event.line);
+        }
         if event.kind == EventKind::Invoke {
             return self.begin(event, at);
         }
@@ -87,6 +94,7 @@ impl Assembler {
         let Some(open) = open else {
             return self.without_call(event, at);
         };
+        self.has_overlapping_lines |= self.last_invoked != Some(open.id);
 
         let outcome = match event.kind {
             EventKind::Ok => TransactionOutcome::Committed,
@@ -161,6 +169,7 @@ impl Assembler {
 
         let process = event.process.unwrap_or(ProcessId(self.anonymous_count));
         let id = self.builder.invoke(process, at);
+        self.last_invoked = Some(id);
         self.builder.record_line(event.line);
         let open = OpenTransaction {
             id,
@@ -189,6 +198,7 @@ impl Assembler {
         }
 
         let mut history = self.builder.finish();
+        history.has_overlapping_lines = self.has_overlapping_lines;
         history.check_key_kinds()?;
         if needs_sorting {
             history.sort_by_time();

@@ -67,6 +67,7 @@ impl Selection {
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<bool, Error> {
         self.clock.tick(event.time_ns, line);
+        self.clock.track(event.process, event.kind, event.time_ns, line);
         self.has_keys |= event.key.is_some();
         let process = event.process;
         if event.kind == EventKind::Invoke {
@@ -112,7 +113,7 @@ impl Events {
             return History::from_file(table, lines, summary.skipped, summary.layout);
         };
         let part =
-            History::from_part(table, lines, summary.skipped, selection.clock, summary.layout);
+            History::from_part(table, lines, summary.skipped, &selection.clock, summary.layout);
         Ok(part?.in_file_with_keys(selection.has_keys))
     }
 }

@@ -5,6 +5,9 @@
 //! is real-time order if they have an index, or if timestamps never decrease. Otherwise they are
 //! sorted too, and the file is rejected if an event has no timestamp. See
 //! [`positions`](super::positions) for the handling of equal timestamps.
+//!
+//! Timestamps that only completions have cannot order a file, and are often the versions of a store.
+//! Such a file keeps its order, unless they show that it may be a concatenation.
 
 use alloc::vec::Vec;
 
@@ -14,7 +17,9 @@ use super::{
     positions::{Positions, TimedEvent},
     table::EventTable,
 };
-use crate::Error;
+use crate::indexed::IndexedMap;
+use crate::order::Arrange;
+use crate::{Error, ProcessId};
 
 /// The source of a file's real-time order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -28,11 +33,23 @@ pub(crate) enum Layout {
 }
 
 /// Detects decreasing or missing timestamps in a file.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct TimestampCheck {
     latest: u64,
     first_decrease: Option<u64>,
     has_missing: bool,
+    has_timed_calls: bool,
+    /// Incomplete once a call has a timestamp.
+    spans: IndexedMap<ProcessId, Span>,
+}
+
+/// The lines and the timestamps of one process.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    first_line: u64,
+    last_line: u64,
+    earliest: Option<u64>,
+    latest: Option<u64>,
 }
 
 impl TimestampCheck {
@@ -47,9 +64,34 @@ impl TimestampCheck {
         }
     }
 
+    /// Records the process of the next event. Without this, no file counts as a shared log.
+    pub(crate) fn track(
+        &mut self,
+        process: ProcessId,
+        kind: EventKind,
+        time_ns: Option<u64>,
+        line: u64,
+    ) {
+        self.has_timed_calls |= kind == EventKind::Invoke && time_ns.is_some();
+        if self.has_timed_calls {
+            return;
+        }
+
+        let first = Span { first_line: line, last_line: line, earliest: None, latest: None };
+        let span = self.spans.entry(process).or_insert(first);
+        span.last_line = line;
+        span.earliest = span.earliest.into_iter().chain(time_ns).min();
+        span.latest = span.latest.max(time_ns);
+    }
+
     /// Multiplies the timestamps so far. `None` if one overflows.
     pub(crate) fn scale(&mut self, factor: u64) -> Option<()> {
         self.latest = self.latest.checked_mul(factor)?;
+        self.spans.for_each_mut(|_, span| {
+            for time_ns in [&mut span.earliest, &mut span.latest].into_iter().flatten() {
+                *time_ns = time_ns.saturating_mul(factor);
+            }
+        });
         Some(())
     }
 
@@ -57,12 +99,38 @@ impl TimestampCheck {
     ///
     /// # Errors
     /// The line of the first decreasing timestamp, if some event has no timestamp.
-    pub(crate) const fn needs_sorting(self, layout: Layout) -> Result<bool, u64> {
+    pub(crate) fn needs_sorting(&self, layout: Layout) -> Result<bool, u64> {
         match (layout, self.first_decrease) {
             (Layout::Indexed, _) | (Layout::Events, None) => Ok(false),
+            (Layout::Events, _) if self.has_missing && self.is_shared_log() => Ok(false),
             (_, Some(line)) if self.has_missing => Err(line),
             _ => Ok(!self.has_missing),
         }
+    }
+
+    /// Whether only completions have timestamps, and these do not decrease across a line that
+    /// separates some processes from all others.
+    fn is_shared_log(&self) -> bool {
+        if self.has_timed_calls || self.spans.is_empty() {
+            return false;
+        }
+        let mut spans: Vec<Span> = self.spans.values().copied().collect();
+        spans.arrange_by_key(|span| span.first_line);
+
+        let mut last_line = 0;
+        let mut latest = None;
+        let mut latest_of_earlier_logs = None;
+        for span in spans {
+            if span.first_line > last_line {
+                latest_of_earlier_logs = latest;
+            }
+            if span.earliest.is_some() && span.earliest < latest_of_earlier_logs {
+                return false;
+            }
+            last_line = last_line.max(span.last_line);
+            latest = latest.max(span.latest);
+        }
+        true
     }
 }
 
@@ -111,7 +179,14 @@ impl History {
             clock.tick(table.time_ns(index), index as u64);
         }
 
+        // Few files need the processes, which cost a lookup for each event.
         let line = |index: u64| lines.get(index as usize).unwrap_or(0);
+        if clock.needs_sorting(layout).is_err() {
+            for (index, (process, kind)) in table.heads().enumerate() {
+                clock.track(process, kind, table.time_ns(index), line(index as u64));
+            }
+        }
+
         if !clock.needs_sorting(layout).map_err(|index| Error::TimeFalls { line: line(index) })? {
             return Self::from_lines(table, lines, skipped);
         }
@@ -123,7 +198,7 @@ impl History {
         table: EventTable,
         lines: Lines,
         skipped: u64,
-        clock: TimestampCheck,
+        clock: &TimestampCheck,
         layout: Layout,
     ) -> Result<Self, Error> {
         if clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })? {

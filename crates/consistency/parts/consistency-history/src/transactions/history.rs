@@ -186,6 +186,7 @@ pub struct Transactions {
     /// file.
     lines: Lines,
     pub(super) is_sorted_by_time: bool,
+    pub(crate) has_overlapping_lines: bool,
     /// For each key, whether the reads leave its initial value undetermined. Empty unless initial
     /// values were declared unknown.
     is_initial_ambiguous: Vec<bool>,
@@ -264,6 +265,13 @@ impl Transactions {
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
         self.is_sorted_by_time
+    }
+
+    /// Whether the file invokes a transaction between the two events of another.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_overlapping_lines(&self) -> bool {
+        self.has_overlapping_lines
     }
 
     /// Whether `earlier` precedes `later` although their positions overlap: the same session called
@@ -522,6 +530,7 @@ impl Builder {
                 non_prefix_lists: Vec::new(),
                 lines: Lines::new(),
                 is_sorted_by_time: false,
+                has_overlapping_lines: false,
                 is_initial_ambiguous: Vec::new(),
                 originals: recorded::Originals::default(),
             },
