@@ -17,7 +17,8 @@
 //! | of this source | any | as in the first row | run the passes, delete the marker |
 //! | of another source | any | reject | run the passes, keep the marker |
 //!
-//! An import with `--replace` stays a guest, so that several can overlap.
+//! An import with `--replace` stays a guest, so that several can overlap. The primaries of a Redis
+//! Cluster count as one source: see [`shard`].
 //!
 //! Invariants:
 //!
@@ -31,6 +32,7 @@ mod functions;
 mod memory;
 mod progress;
 mod reply;
+mod shard;
 mod source;
 mod stream;
 mod target;
@@ -189,8 +191,9 @@ impl Import {
         load::enter_as_guest(target.client())?;
         let (mut marker, mut keys) = (String::new(), 0);
         with_retries(&mut || {
-            marker = target.request(&[b"GET", MARKER.as_bytes()])?.lossy();
+            // In this order, the marker of an overlapping import cannot pass for a live key.
             keys = target.request(&[b"DBSIZE"])?.number().unwrap_or(0);
+            marker = target.request(&[b"GET", MARKER.as_bytes()])?.lossy();
             Ok(())
         })?;
 
@@ -210,7 +213,7 @@ impl Import {
         let contents = match marker.as_str() {
             "" if keys == 0 => Contents::Empty,
             "" => Contents::Live,
-            source if source == name => Contents::OwnImport,
+            source if source == run.marker_text(name) => Contents::OwnImport,
             _ => Contents::OtherImport,
         };
         if self.replace || matches!(contents, Contents::Empty | Contents::OwnImport) {
@@ -228,7 +231,8 @@ impl Import {
 impl Run {
     fn run_passes(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<Ending> {
         let owns_marker = self.begin_load(name, replaces, contents)?;
-        self.warn_of_memory(replaces && contents != Contents::OwnImport)?;
+        let shard = self.source.shard.clone();
+        self.warn_of_memory(replaces && (contents != Contents::OwnImport || shard.is_some()))?;
 
         let (mut libraries, mut libraries_failed) = (0, 0);
         with_retries(&mut || {
@@ -244,8 +248,10 @@ impl Run {
             self.report_extra_keys()?;
         }
 
-        if owns_marker {
-            self.execute(&[b"DEL", MARKER.as_bytes()])?;
+        match shard {
+            _ if !owns_marker => {}
+            Some(shard) => self.finish_shard(&shard)?,
+            None => self.execute(&[b"DEL", MARKER.as_bytes()])?,
         }
 
         self.progress.clear();
@@ -268,16 +274,22 @@ impl Run {
         Ok(Ending::Violated)
     }
 
+    /// The text of the marker for the source with this name.
+    fn marker_text<'a>(&'a self, name: &'a str) -> &'a str {
+        self.source.shard.as_ref().map_or(name, |shard| &shard.cluster)
+    }
+
     /// Keeps the other clients out, unless the import runs beside live keys. Returns `true` if the
     /// marker is that of this source.
     fn begin_load(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<bool> {
+        let text = self.marker_text(name).to_owned();
         let client = self.target.server.client();
         if !replaces {
             load::enter_as_owner(client)?;
         } else if contents != Contents::Empty {
             return Ok(contents == Contents::OwnImport);
         }
-        match load::begin(client, MARKER, name, 0) {
+        match load::begin(client, MARKER, &text, 0) {
             // A client or another import has just written the first key.
             Err(error) if replaces && error.to_string() == NOT_EMPTY => Ok(false),
             outcome => outcome.map(|()| true),

@@ -361,6 +361,47 @@ fn disconnected_replica_is_rejected() {
     pair.import(&[]).expect(0, &["1 keys"]);
 }
 
+/// Relays present one Redis as each primary of a cluster.
+#[test]
+fn cluster_serves_only_after_last_primary() {
+    let Some(mut pair) = Migration::new(&[]) else { return };
+    let primary = |nodes: &'static str| {
+        let rewrite = Some(("cluster_enabled:0", "cluster_enabled:1"));
+        url(relay(pair.source_port, rewrite, move |requests| match requests {
+            _ if !requests.contains("NODES") => Action::Forward,
+            _ if nodes.is_empty() => Action::Reply("-NOPERM\r\n".into()),
+            _ => Action::Reply(format!("${}\r\n{nodes}\r\n", nodes.len())),
+        }))
+    };
+    let [first, second, foreign, denied] = [
+        "a :1 myself,master - 0 0 1 connected 0-99\nb :2 master - 0 0 2 connected 100-16383\n\
+         c :3 slave a 0 0 1 connected\n",
+        "b :2 myself,master - 0 0 2 connected 100-16383\na :1 master - 0 0 1 connected 0-99\n\
+         c :3 slave a 0 0 1 connected\n",
+        "d :4 myself,master - 0 0 1 connected 0-16383\n",
+        "",
+    ]
+    .map(primary);
+    let is_loading =
+        |client: &mut Client| format!("{:?}", client.call(&[b"GET", b"key"])).contains("LOADING");
+
+    pair.source.run("SET key 1");
+    for (source, text) in [(&first, "1 of 2"), (&first, "1 of 2"), (&foreign, "another source")] {
+        pair.import_from(source, &["--replace"]).expect(0, &[text]);
+        assert!(is_loading(&mut pair.target), "{text}");
+    }
+    pair.import_from(&second, &["--replace"]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut pair);
+
+    // A cluster that serves keeps serving.
+    pair.import_from(&first, &["--replace"]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut pair);
+
+    pair.target.run("FLUSHALL");
+    pair.import_from(&denied, &["--replace"]).expect(0, &["the other primaries"]);
+    assert_all_copied(&mut pair);
+}
+
 #[test]
 fn shard_and_clock_skew_are_rejected() {
     let Some(mut pair) = Migration::new(&["--cluster-enabled", "yes"]) else { return };

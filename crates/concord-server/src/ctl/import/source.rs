@@ -10,6 +10,7 @@ use redis_machine::{RestoreScan, VALUE_BYTES_MAX};
 
 use super::progress::Progress;
 use super::reply::{Failure, Page, Server};
+use super::shard::Shard;
 use super::stream;
 use super::target::{Expected, Target, bytes, too_large};
 use crate::ctl::client::Reply;
@@ -52,6 +53,8 @@ pub(super) struct Source {
     pub(super) server: Server,
     /// Whether it is a node of a Redis Cluster.
     pub(super) is_shard: bool,
+    /// Its place in that cluster, if it has slots and permits `CLUSTER NODES`.
+    pub(super) shard: Option<Shard>,
     /// Whether it is a replica without a link to its primary, whose keys are old or missing.
     pub(super) is_stale: bool,
     /// Remarks on data that the import does not cover.
@@ -85,11 +88,14 @@ impl Source {
             }
         }
 
+        let nodes = is_shard.then(|| server.call(&[b"CLUSTER", b"NODES"])).transpose()?;
+        let shard = nodes.and_then(|nodes| Shard::parse(&nodes.lossy()));
+
         // Probe for the commands: one that exists fails with an arity error instead.
         let has_deadlines = !server.call(&[b"PEXPIRETIME"])?.is_unknown_command();
         let has_field_deadlines = !server.call(&[b"HPTTL"])?.is_unknown_command();
         let is_stale = info.contains("\nmaster_link_status:down") && !is_concord(&info);
-        Ok(Self { server, is_shard, is_stale, notes, has_deadlines, has_field_deadlines })
+        Ok(Self { server, is_shard, shard, is_stale, notes, has_deadlines, has_field_deadlines })
     }
 
     /// Reads the type, the deadline and the size of each key.
