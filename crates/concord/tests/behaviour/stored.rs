@@ -121,3 +121,21 @@ fn replay_files_of_0_2_0_are_shown() {
         assert!(matches!(output.code, 1 | 3) && output.out.contains(rule), "{name}: {output:?}");
     }
 }
+
+/// These options occur only in runs without a known violation, so each replaces the `case` of a file.
+#[test]
+fn cases_of_0_2_0_are_shown() {
+    let dir = temp_dir("stored");
+    let file = fs::read(data("replay/raft-0.2.0.json")).expect("a file");
+    let mut file: Value = serde_json::from_slice(&file).expect("JSON");
+    for case in fs::read_to_string(data("replay/cases-0.2.0.jsonl")).expect("a file").lines() {
+        file["case"] = serde_json::from_str(case).expect("one object per line");
+        fs::write(dir.join("case.json"), file.to_string()).expect("a test file");
+        let output = concord(&dir, &["replay", "case.json"]);
+        assert!(
+            output.code == 3 && output.out.contains("Not the recorded run"),
+            "{case}: {}",
+            output.err
+        );
+    }
+}
