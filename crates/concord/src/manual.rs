@@ -7,6 +7,7 @@ use clap_complete::{Generator, Shell};
 use clap_mangen::Man;
 
 use crate::exit::{BadInput, Ending};
+use crate::report_file::replace;
 use crate::say::say;
 
 /// Writes man pages and shell completions to a directory.
@@ -38,7 +39,7 @@ impl Manual {
         for shell in SHELLS {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut program, "concord", &mut script);
-            write(&completions.join(shell.file_name("concord")), &script)?;
+            replace(&completions.join(shell.file_name("concord")), &script)?;
         }
 
         say!("{}", pages.display());
@@ -52,14 +53,10 @@ fn write_pages(command: &clap::Command, directory: &Path) -> Result<(), BadInput
     let page = Man::new(command.clone());
     let mut text = Vec::new();
     page.render(&mut text)?;
-    write(&directory.join(page.get_filename()), &text)?;
+    replace(&directory.join(page.get_filename()), &text)?;
 
     let mut visible = command.get_subcommands().filter(|command| !command.is_hide_set());
     visible.try_for_each(|command| write_pages(command, directory))
-}
-
-fn write(path: &Path, content: &[u8]) -> Result<(), BadInput> {
-    fs::write(path, content).map_err(|error| BadInput::at(path.display(), error))
 }
 
 fn create_dir(dir: PathBuf) -> Result<PathBuf, BadInput> {

@@ -1,9 +1,10 @@
-//! Output file of an HTML report (`--report`).
+//! Output files, such as that of an HTML report (`--report`).
 
 use std::fs::{self, OpenOptions};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use runtime::internal::files::{Output, Readers};
+use runtime::internal::files::{self, Output, Readers};
 
 use crate::exit::BadInput;
 
@@ -41,6 +42,20 @@ impl ReportFile {
 
     /// Replaces the content of the file.
     pub(crate) fn write(&self, text: &str) -> Result<(), BadInput> {
-        fs::write(&self.0, text).map_err(|error| BadInput::at(self.0.display(), error))
+        replace(&self.0, text.as_bytes())
     }
+}
+
+/// Replaces a file atomically. Overwrites one that cannot be replaced: one in a read-only directory,
+/// one mounted into a container, or one that another program has open.
+pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), BadInput> {
+    use ErrorKind::{BrokenPipe, FileTooLarge, QuotaExceeded, StorageFull};
+
+    let written =
+        files::replace(path, content, Readers::Anyone).or_else(|error| match error.kind() {
+            // Another attempt would destroy the old content, or wait for a new reader.
+            StorageFull | QuotaExceeded | FileTooLarge | BrokenPipe => Err(error),
+            _ => fs::write(path, content),
+        });
+    written.map_err(|error| BadInput::at(path.display(), error))
 }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use simulator::{Fault, FaultCounts, Tape, Violation};
 
 use crate::exit::BadInput;
+use crate::report_file;
 
 /// The number of seeds whose results are held in memory at a time.
 const BATCH_SIZE: u64 = 4_096;
@@ -224,8 +225,7 @@ pub(crate) fn write_history(scenario: &Scenario, seed: u64, file: &Path) -> Resu
         return Err(BadInput::at("--history", message));
     };
     let history = write().map_err(|error| BadInput::at(file.display(), error))?;
-    std::fs::write(file, write_json_lines(&history))
-        .map_err(|error| BadInput::at(file.display(), error))
+    report_file::replace(file, write_json_lines(&history).as_bytes())
 }
 
 /// A progress bar on standard error, shown only on a terminal.

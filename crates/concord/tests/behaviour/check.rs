@@ -394,6 +394,20 @@ fn report_shows_worst_file_and_requires_writable_path() {
     assert_eq!(std::fs::read_to_string(dir.join("page.html")).expect("an HTML report"), page);
 }
 
+/// A reader of the old file, or another writer, never sees a part of the new one.
+#[test]
+fn report_replaces_old_file_atomically() {
+    let dir = temp_dir("replaced-report");
+    std::fs::write(dir.join("h"), "A: w(x,1); B: r(x,1)").expect("a test file");
+    std::fs::write(dir.join("report.html"), "old").expect("a test file");
+    let old = std::fs::File::open(dir.join("report.html")).expect("the old report");
+
+    assert_eq!(concord(&dir, &["check", "h", "--report", "report.html"]).code, 0);
+    assert!(std::fs::read_to_string(dir.join("report.html")).expect("a report").contains("<html"));
+    // Windows may reject the replacement of an open file.
+    assert!(cfg!(windows) || std::io::read_to_string(old).expect("the old text") == "old");
+}
+
 #[test]
 fn report_never_overwrites_input() {
     let dir = temp_dir("check-report-over");

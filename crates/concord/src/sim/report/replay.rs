@@ -6,6 +6,7 @@ use concord_campaigns::sim::Artefact;
 
 use super::Report;
 use crate::exit::BadInput;
+use crate::report_file;
 use crate::say::log;
 
 /// A replay file that has been written.
@@ -41,7 +42,7 @@ impl Report {
 
         let default_path = || PathBuf::from(format!("concord-{name}-{seed}.json"));
         let path = file.map_or_else(default_path, Path::to_path_buf);
-        match artefact.write(&path) {
+        match report_file::replace(&path, artefact.to_json()?.as_bytes()) {
             Ok(()) => self.replay = Some(ReplayFile { path, artefact }),
             // The violation matters more, and is still reported.
             Err(error) => log!("warning: the replay file was not written: {error}"),

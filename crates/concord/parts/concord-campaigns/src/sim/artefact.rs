@@ -177,10 +177,9 @@ impl Artefact {
         (self.version != env!("CARGO_PKG_VERSION")).then_some(self.version.as_str())
     }
 
-    /// Writes the replay file.
-    pub fn write(&self, file: &Path) -> Result<(), TestbedError> {
-        let text = serde_json::to_string_pretty(self).map_err(TestbedError::new)?;
-        std::fs::write(file, text + "\n").map_err(|error| TestbedError::at(file.display(), error))
+    /// The content of the replay file.
+    pub fn to_json(&self) -> Result<String, TestbedError> {
+        Ok(serde_json::to_string_pretty(self).map_err(TestbedError::new)? + "\n")
     }
 
     fn replay(&self, drawn: Drawn) -> Result<SeedRun, TestbedError> {
@@ -329,7 +328,7 @@ mod tests {
 
         let dir = tempfile::tempdir().expect("a temporary directory");
         let file = dir.path().join("replay.json");
-        artefact.write(&file).expect("write the replay file");
+        std::fs::write(&file, artefact.to_json().expect("JSON")).expect("write the replay file");
         let read = Artefact::read(&file).expect("read the replay file");
         let again = replay_of(&read, Drawn::text(0)).expect("the replay runs");
         assert!(again.is_same);
