@@ -5,7 +5,8 @@
 //! | serving | all continue | after [`GRACE_PERIOD`] |
 //! | draining | those that wait for room are rejected, and started ones continue | when no entry was applied for [`GRACE_PERIOD`], or after [`SHUTDOWN_MAX`] in all |
 //!
-//! The supervisor ends either phase as soon as no request is open.
+//! The supervisor ends either phase as soon as no request is open. A handover counts as one, unless
+//! the node knows no leader and all its links are down.
 
 use std::time::{Duration, Instant};
 

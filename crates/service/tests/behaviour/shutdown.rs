@@ -1,8 +1,8 @@
-//! A clean stop of an overloaded node.
+//! A clean stop of an overloaded node, and of a whole cluster.
 
 use std::task::{self, Waker};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use service::{Context, Error, Node, Reason, Service};
@@ -42,4 +42,22 @@ fn started_writes_complete_and_waiting_ones_are_rejected() {
     let (rejected, done) = (rejected.count(), results.iter().flatten().count());
     assert!(rejected > 0 && done + rejected == results.len(), "{results:?}");
     assert_eq!(results.iter().flatten().max(), Some(&(done + 1)));
+}
+
+/// In some rounds, the followers stop during the election that the leader's handover has begun.
+#[test]
+fn leader_does_not_wait_for_stopped_peers() {
+    let cluster = Cluster::new(3);
+    for _ in 0..4 {
+        let nodes = [0, 1, 2].map(|id| Node::<Slow>::start(cluster.config(id)).unwrap());
+        nodes.iter().for_each(|node| node.read_blocking(|_| ()).unwrap());
+
+        let start = Instant::now();
+        thread::scope(|threads| {
+            for node in &nodes {
+                threads.spawn(|| node.shutdown_blocking().unwrap());
+            }
+        });
+        assert!(start.elapsed() < Duration::from_secs(2), "it waited for the grace period");
+    }
 }
