@@ -37,7 +37,7 @@ pub(crate) fn recover_baseline(baseline: &mut Option<Baseline>, record: &Record<
     true
 }
 
-fn encode(baseline: Option<&Baseline>) -> Record<Entry> {
+pub(super) fn encode(baseline: Option<&Baseline>) -> Record<Entry> {
     let bytes = baseline.map(|it| codec::encode(it).expect("a baseline has only numbers"));
     let entry = bytes.map(|bytes| Entry::State(bytes.into()));
     let commands = Batch::commands(TERM, Index(1), entry).unwrap_or(Batch::blank(TERM, Index(1)));

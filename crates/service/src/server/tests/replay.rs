@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use transport::codec::{Bincode, Codec};
 use transport::environment::{Seeded, StepMonitor};
 
 use super::comparison::Twice;
@@ -181,4 +182,28 @@ fn baseline_keeps_its_format() {
     let mut baseline = None;
     recover_baseline(&mut baseline, &Record::Snapshot { position, commands });
     assert_eq!(codec::encode(&baseline.unwrap()).unwrap(), bytes);
+}
+
+/// Logs have these bytes from 0.2.0 on. Never regenerate them.
+#[test]
+fn revoked_baseline_keeps_its_format() {
+    let stored =
+        b"\x03\xfd\xfe\xff\xff\xff\xff\xff\xff\xff\x01\xfd\xfe\xff\xff\xff\xff\xff\xff\xff\x01\x00";
+    let mut written = Vec::new();
+    Bincode.encode(&baseline::encode(None), &mut written, stored.len()).unwrap();
+    assert_eq!(written, stored);
+
+    let mut test = Test::new();
+    test.write_times(3);
+    test.prepare_stop(NODE);
+    test.run(SECOND);
+    let mut log = test.cluster.nodes()[&NODE].disk().durable().to_vec();
+    let is_checked = |log| {
+        let server = Server::recover(&settings::<Old>(NODE), log).unwrap();
+        server.machine().replay.borrow().baseline().is_some()
+    };
+    assert!(is_checked(log.clone()));
+    let token = log.last().unwrap().token.next();
+    log.push(Stored { token, record: Bincode.decode(stored).unwrap() });
+    assert!(!is_checked(log));
 }
