@@ -6,6 +6,9 @@ mod replay;
 mod tokens;
 mod variants;
 
+use std::collections::BTreeSet;
+
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use transport::codec::{Bincode, Codec};
 use transport::{NodeId, Recover};
@@ -440,4 +443,51 @@ fn entries_calls_and_snapshots_keep_their_format() {
         bytes.escape_ascii().to_string(),
         include_str!("../../tests/data/format.txt").trim_end()
     );
+}
+
+#[test]
+fn changed_type_keeps_stored_value_or_halts() {
+    #[derive(Default, Deserialize, Serialize)]
+    struct Field<T> {
+        value: T,
+    }
+
+    impl<T: Default + Serialize + DeserializeOwned + Send + 'static> Service for Field<T> {
+        type Command = T;
+        type Reply = ();
+
+        fn apply(&mut self, value: T, _: Context) {
+            self.value = value;
+        }
+    }
+
+    /// Whether a build with the type `New` accepts the value: in a command, and in a snapshot.
+    fn opens<Old, New>(value: Old) -> [bool; 2]
+    where
+        Old: Serialize,
+        Field<Old>: Service,
+        Field<New>: Service,
+    {
+        let [mut old, mut replaying, mut loading] =
+            [Build::of::<Field<Old>>(), Build::of::<Field<New>>(), Build::of::<Field<New>>()]
+                .map(|build| Log { machine: machine(build), time: Time::ZERO });
+        for log in [&mut old, &mut replaying] {
+            log.open(0, 1);
+            log.write(Write { command: codec::encode(&value).unwrap().into(), ..add(0, 0) });
+        }
+        loading.load(&old.machine.snapshot());
+        [replaying, loading].map(|log| log.machine.halt().is_none())
+    }
+
+    assert_eq!(opens::<u32, u64>(300), [true; 2]);
+    assert_eq!(opens::<u32, Option<u32>>(300), [true; 2]);
+
+    assert_eq!(opens::<u32, u8>(300), [false; 2]);
+    assert_eq!(opens::<i32, u32>(-1), [false; 2]);
+    assert_eq!(opens::<u64, f64>(u64::MAX), [false; 2]);
+    assert_eq!(opens::<f64, f32>(0.1), [false; 2]);
+    assert_eq!(opens::<Option<u8>, u8>(None), [false; 2]);
+    assert_eq!(opens::<String, Vec<u8>>("a".into()), [false; 2]);
+    assert_eq!(opens::<Vec<u8>, BTreeSet<u8>>(vec![1, 1]), [false; 2]);
+    assert_eq!(opens::<Sum, Field<Option<u64>>>(Sum { sum: 1, timer: None }), [false; 2]);
 }

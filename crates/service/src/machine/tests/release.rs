@@ -26,7 +26,7 @@ fn transcript(actions: impl IntoIterator<Item = Action>) -> String {
     lines.join("\n")
 }
 
-fn encoded<T: Serialize + serde::de::DeserializeOwned>(value: &T) -> String {
+fn encoded<T: Serialize + DeserializeOwned>(value: &T) -> String {
     let mut bytes = Vec::new();
     Bincode.encode(value, &mut bytes, 1 << 16).unwrap();
     bytes.escape_ascii().to_string()
