@@ -85,10 +85,12 @@ pub(crate) fn recover(
     let scratch = Scratch(directory.join("state.recovering"));
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
-    if let Some(database) = Location::new(directory, false).database() {
+    let original = Location::new(directory, false);
+    if let Some(database) = original.database() {
         runtime::internal::files::create_private_directory(&scratch.0)
             .map_err(|error| io::Error::new(error.kind(), format!("{error}; {ACCESS_HINT}")))?;
         copy_directory(&database, &copy.state())?;
+        original.id().map_or(Ok(()), |id| copy.set_id(id))?;
     }
     let config = raft_core::Config::joining(log.node()).map_err(unusable)?;
     let config = config.allow_membership_changes();

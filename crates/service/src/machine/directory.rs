@@ -5,6 +5,7 @@
 //! | `state` | the database | opened, unless `state.new` exists |
 //! | `state.incoming` | a database that is being filled | deleted |
 //! | `state.new` | a complete, durable and closed database | replaces `state` |
+//! | `state.id` | the random *directory ID*, which the database repeats in its metadata | kept; written again if it is absent or damaged |
 //! | `state.restored` | nothing; it marks a database that may come from a backup, not from the log | kept until a start that does not restore |
 //!
 //! Renaming `state.incoming` to `state.new` is the commit point of an installation. On Windows, a
@@ -19,6 +20,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use runtime::internal::files::{self, Readers};
 use runtime::internal::{DataDirectory, retry_rename};
 
 /// Where a node keeps its database, and whether it may adopt an existing one.
@@ -85,6 +87,24 @@ impl Location {
     /// directory. It is also `None` once the data directory was replaced.
     pub(super) fn spool(&self) -> Option<PathBuf> {
         (!self.data.as_os_str().is_empty() && self.check().is_ok()).then(|| self.data.join("spool"))
+    }
+
+    /// The directory ID, unless its file is absent or damaged.
+    pub(crate) fn id(&self) -> Option<u64> {
+        let text = fs::read_to_string(self.id_file()).ok()?;
+        u64::from_str_radix(text.strip_suffix('\n')?, 16).ok()
+    }
+
+    /// Gives the directory of a real node an ID: `known`, or else a random one. A node also starts
+    /// without one, as on a full disk.
+    pub(super) fn create_id(&self, known: Option<u64>) -> Option<u64> {
+        self.binding.as_ref()?.path().ok()?;
+        let id = known.or_else(|| getrandom::u64().ok())?;
+        self.set_id(id).ok().map(|()| id)
+    }
+
+    pub(crate) fn set_id(&self, id: u64) -> io::Result<()> {
+        files::replace(&self.id_file(), format!("{id:016x}\n").as_bytes(), Readers::Owner)
     }
 
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
@@ -170,6 +190,10 @@ impl Location {
         self.data.join("state.incoming")
     }
 
+    fn id_file(&self) -> PathBuf {
+        self.data.join("state.id")
+    }
+
     fn restore_marker(&self) -> PathBuf {
         self.data.join("state.restored")
     }
@@ -195,7 +219,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn create(&self, directory: &Path) -> io::Result<()> {
-        runtime::internal::files::create_private_directory(directory)
+        files::create_private_directory(directory)
     }
 
     fn remove(&self, directory: &Path) -> io::Result<()> {

@@ -5,7 +5,7 @@
 //! | nothing | a database is created; with an import, an error | a database is created, and the log must begin at entry 1 |
 //! | a database without metadata | adopted with an import, otherwise an error | an error |
 //! | a database that has applied nothing | opened | opened |
-//! | a database that has applied entries | opened with an import, unless it is still in use; otherwise an error | opened |
+//! | a database that has applied entries | opened with an import, unless it is still in use; otherwise an error | opened, unless it names another data directory |
 //!
 //! A view is sent as `Tables` entries, and then each of the user's parts as `State` entries with a
 //! final `PartEnd`. The receiver loads them into a second database, which `directory` installs.
@@ -13,6 +13,8 @@
 //! # Invariants
 //!
 //! - The user's data, the tables and the log position change in one transaction.
+//! - A database names a directory ID only once that is durable, and a directory never replaces its
+//!   ID. So the two differ only if the database comes from elsewhere.
 //! - A machine that has halted commits nothing, because its transaction may hold half a command.
 //! - A build loads no part of a snapshot whose versions it does not support.
 //!
@@ -56,6 +58,9 @@ pub(super) struct Store {
     incoming: Option<Incoming>,
     pub(super) position: Position,
     usage: Usage,
+    directory_id: Option<u64>,
+    /// Whether the database names that ID. If not, the next commit adds it.
+    is_paired: bool,
     open: Open,
     location: Location,
 }
@@ -132,6 +137,22 @@ impl Store {
             )
             .into());
         }
+
+        // An import begins a new cluster, so it does not take the ID of the old directory.
+        let named_id = Tables::directory_id(&rows);
+        let directory_id =
+            location.id().or_else(|| location.create_id(named_id.filter(|_| !imports)));
+        let is_foreign = named_id.zip(directory_id).is_some_and(|(named, own)| named != own);
+        if is_foreign && has_log && applied > 0 {
+            let advice = "put this node's own database back, or replace the node. To begin a new cluster from it, use `Config::import` in a new data directory";
+            return Err(format!("it comes from another data directory: {advice}").into());
+        }
+        let mut commit_import = |tables: &mut Tables, position| {
+            let mut commit = tables.commit(position, true)?;
+            Tables::set_directory_id(&mut commit, directory_id)?;
+            database.commit(&commit)
+        };
+
         let stored =
             Tables::from_rows(rows).map_err(|cause| format!("its metadata is invalid: {cause}"))?;
         if let Some((_, Position { index: Index(index), .. })) = stored
@@ -148,7 +169,7 @@ impl Store {
             Some((mut tables, position)) if applied > 0 && (has_log || imports) => {
                 if imports {
                     tables.import();
-                    database.commit(&tables.commit(position, true)?)?;
+                    commit_import(&mut tables, position)?;
                 }
                 (tables, position)
             }
@@ -169,18 +190,25 @@ impl Store {
                 let position = Position { term: Term(1), index: Index(applied.max(1)) };
                 tables.import();
                 tables.mark_all();
-                database.commit(&tables.commit(position, true)?)?;
+                commit_import(&mut tables, position)?;
                 (tables, position)
             }
         };
 
-        let (views, database, location) = (BTreeMap::new(), Some(database), location.clone());
-        let exports = Exports::default();
         let usage = Usage { is_marked, was_marked_at_start: is_marked, has_log_at_start: has_log };
-        Ok((
-            Self { views, exports, database, incoming: None, position, usage, open, location },
-            tables,
-        ))
+        let store = Self {
+            views: BTreeMap::new(),
+            exports: Exports::default(),
+            database: Some(database),
+            incoming: None,
+            position,
+            usage,
+            directory_id,
+            is_paired: named_id == directory_id,
+            open,
+            location: location.clone(),
+        };
+        Ok((store, tables))
     }
 
     pub(super) fn database(&mut self) -> Result<&mut dyn Database, DiskError> {
@@ -210,8 +238,12 @@ impl Store {
         if is_in_use != is_marked {
             Tables::set_in_use(&mut commit, is_in_use)?;
         }
+        if !self.is_paired {
+            Tables::set_directory_id(&mut commit, self.directory_id)?;
+        }
 
         self.database()?.commit(&commit)?;
+        self.is_paired = true;
         self.usage.is_marked = is_in_use;
         self.position = at;
         Ok(())
@@ -349,6 +381,8 @@ impl StateMachine {
         tables.mark_all();
         let mut commit = tables.commit(position, true).map_err(database_error(ACTION))?;
         Tables::set_in_use(&mut commit, true).map_err(database_error(ACTION))?;
+        Tables::set_directory_id(&mut commit, store.directory_id)
+            .map_err(database_error(ACTION))?;
         store.install(incoming.database, &commit).map_err(database_error(ACTION))?;
 
         store.usage.is_marked = true;

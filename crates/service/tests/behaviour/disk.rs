@@ -1,7 +1,7 @@
 //! Nodes with a state on disk, on real sockets and data directories.
 
-use std::fs;
 use std::path::PathBuf;
+use std::{fs, io};
 
 use service::{Config, Failure, Node, OnDisk};
 
@@ -170,6 +170,58 @@ fn database_without_log_requires_import() {
     assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
     let (sum, index) = node.write_blocking((0, 1)).unwrap();
     assert!(sum == 26 && index > 26, "{sum} at {index}");
+}
+
+#[test]
+fn database_of_another_cluster_is_rejected() {
+    let [(cluster, _), (other, _)] = [(); 2].map(|()| populated_cluster());
+    increment(&start(&other, 0), 1);
+    let state = path(&cluster, 0, "state");
+    let own = File::read(&state).unwrap();
+    File::read(&path(&other, 0, "state")).unwrap().write(&state).unwrap();
+
+    assert_rejected(cluster.config(0), "another data directory");
+    let recovery = DiskNode::force_recovery(path(&cluster, 0, ""), io::sink());
+    assert!(recovery.unwrap_err().to_string().contains("another data directory"));
+
+    own.write(&state).unwrap();
+    assert_eq!(sums(&start(&cluster, 0)), [(0, 25)].into());
+}
+
+#[test]
+fn imported_database_leaves_its_old_directory() {
+    let (old, _) = populated_cluster();
+    let new = with_database_only(&File::read(&path(&old, 0, "state")).unwrap());
+    increment(&DiskNode::start(new.config(0).import()).unwrap(), 1);
+    assert_eq!(sums(&start(&new, 0)), [(0, 26)].into());
+
+    File::read(&path(&new, 0, "state")).unwrap().write(&path(&old, 0, "state")).unwrap();
+    assert_rejected(old.config(0), "another data directory");
+}
+
+#[test]
+fn lost_directory_id_is_written_again() {
+    let (cluster, _) = populated_cluster();
+    let file = path(&cluster, 0, "state.id");
+    let id = fs::read(&file).unwrap();
+    fs::write(&file, &id[..7]).unwrap();
+    assert_eq!(sums(&start(&cluster, 0)), [(0, 25)].into());
+    assert_eq!(fs::read(file).unwrap(), id);
+}
+
+/// Data directories have these bytes from 0.2.0 on. Never regenerate them.
+#[test]
+fn directory_id_keeps_its_format() {
+    let (cluster, _) = populated_cluster();
+    let (state, key) = (path(&cluster, 0, "state"), b"iDirectory".to_vec());
+    let mut database = File::read(&state).unwrap();
+    database.metadata.insert(key, b"\x1b\x01\x23\x45\x67\x89\xab\xcd\xef".to_vec()).unwrap();
+    database.write(&state).unwrap();
+
+    fs::write(path(&cluster, 0, "state.id"), "0123456789abcdee\n").unwrap();
+    assert_rejected(cluster.config(0), "another data directory");
+    fs::write(path(&cluster, 0, "state.id"), "0123456789abcdef\n").unwrap();
+    assert_eq!(sums(&start(&cluster, 0)), [(0, 25)].into());
 }
 
 #[test]

@@ -27,7 +27,7 @@ pub(crate) struct File {
     pub(crate) sums: Sums,
     timer: Option<Duration>,
     pub(crate) applied: u64,
-    metadata: BTreeMap<Vec<u8>, Vec<u8>>,
+    pub(crate) metadata: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 impl File {

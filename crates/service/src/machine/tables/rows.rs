@@ -8,6 +8,7 @@
 //! | `Outcome` | the outcome of one write in a node's session |
 //! | `Key` | the expiry, the outcome and the fingerprint of one idempotency key |
 //! | `InUse` | null. The row exists while the log may have entries that the database lacks |
+//! | `Directory` | the ID of the data directory that the database belongs to |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
@@ -28,6 +29,7 @@ pub(super) enum Row {
     Outcome(NodeId, u64),
     Key(Bytes),
     InUse,
+    Directory,
 }
 
 #[derive(Deserialize, Serialize)]
@@ -123,7 +125,7 @@ impl Tables {
 
         for (key, value) in rows {
             match decode(&key)? {
-                Row::Head | Row::InUse => {}
+                Row::Head | Row::InUse | Row::Directory => {}
                 Row::Outcome(node, sequence) => {
                     let session = tables.sessions.get_mut(&node);
                     let session = session.ok_or("a deleted row is still present")?;
@@ -151,6 +153,20 @@ impl Tables {
         let value = is_in_use.then(|| codec::encode(&())).transpose()?;
         commit.metadata.push((codec::encode(&Row::InUse)?, value));
         commit.is_durable = true;
+        Ok(())
+    }
+
+    /// The value of the row `Directory` in a database's metadata.
+    pub(crate) fn directory_id(rows: &[MetadataRow]) -> Option<u64> {
+        let wanted = codec::encode(&Row::Directory).ok()?;
+        rows.iter().find(|(key, _)| *key == wanted).and_then(|(_, value)| decode(value).ok())
+    }
+
+    /// Makes a commit write the row `Directory`, if the directory has an ID.
+    pub(crate) fn set_directory_id(commit: &mut Commit, id: Option<u64>) -> Result<(), String> {
+        if let Some(id) = id {
+            commit.metadata.push((codec::encode(&Row::Directory)?, Some(codec::encode(&id)?)));
+        }
         Ok(())
     }
 
@@ -194,7 +210,7 @@ impl Tables {
                     tokens: self.tokens,
                 })
             }
-            Row::InUse => return None,
+            Row::InUse | Row::Directory => return None,
             Row::Outcome(node, sequence) => {
                 codec::encode(self.sessions.get(node)?.outcomes.get(sequence)?)
             }
