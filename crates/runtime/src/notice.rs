@@ -30,7 +30,7 @@ pub enum Notice {
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
     /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). [`Runtime::cluster_id`](crate::Runtime::cluster_id) returns the ID |
-    /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start keeps only one log |
+    /// | `segment-foreign` | a segment of another log is in the data directory. Move it away: it may block writes, and a start uses only one log |
     /// | `segment-missing` | a segment of the log was deleted or truncated. The node cannot restart until it is back, or a checkpoint has replaced it |
     /// | `file-in-use` | another program has a file of the data directory open, and the node waits for it |
     /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying. For `variants`, it tries at its next start |

@@ -542,7 +542,7 @@ where
 
     let loss = find_log_loss(directory, config.node, verified.newest())?.or(verified.loss());
     let Some(loss) = loss.filter(|_| !config.may_lose_disks) else {
-        let log = verified.open(config.segment_bytes.into())?;
+        let log = verified.open(config.segment_bytes.into(), seed())?;
         return Ok((log, replay()?));
     };
 
@@ -553,7 +553,7 @@ where
     if !view.members.is_empty() || Management::peers(&process).is_some() {
         return Err(loss);
     }
-    Ok((verified.open(config.segment_bytes.into())?, process))
+    Ok((verified.open(config.segment_bytes.into(), seed())?, process))
 }
 
 /// Opens the life cycle and the sockets of a recovered process. Also returns the `Alarm` that wakes

@@ -15,7 +15,8 @@
 //! | 46..110 | length of the cluster's name, one byte, then the name, then zeros |
 //! | 110 | 1 in the first segment of a rewrite, otherwise 0. Before 0.1.5, it is always 0, and is ignored |
 //! | 111 | 1 in a compacted segment, whose records fill the file, otherwise 0. Since 0.2.0 |
-//! | 112..124 | zeros |
+//! | 112..120 | the log's ID: a random number, the same in all its segments. 0 in a log that began before 0.2.0 |
+//! | 120..124 | zeros |
 //! | 124..128 | checksum of all bytes before it |
 //!
 //! # Record, 25 bytes and its body
@@ -49,6 +50,7 @@ const SEQUENCES: Range<u64> = 1..1 << 63;
 const MAGIC: &[u8; 8] = b"concordL";
 const REWRITE_FLAG_OFFSET: usize = 110;
 const COMPACTED_FLAG_OFFSET: usize = 111;
+const LOG_ID_OFFSET: usize = 112;
 
 /// The cluster and node that a log belongs to.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -60,6 +62,8 @@ pub(crate) struct Owner {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct SegmentHeader {
     pub(super) owner: Owner,
+    /// Tells the logs of one owner apart.
+    pub(super) log_id: u64,
     pub(super) sequence: u64,
     pub(super) file_bytes: u64,
     pub(super) previous_token: Token,
@@ -100,6 +104,7 @@ impl SegmentHeader {
         bytes.resize(SEGMENT_HEADER_BYTES - 4, 0);
         bytes[REWRITE_FLAG_OFFSET] = self.begins_rewrite.into();
         bytes[COMPACTED_FLAG_OFFSET] = self.is_compacted.into();
+        bytes[LOG_ID_OFFSET..][..8].copy_from_slice(&self.log_id.to_le_bytes());
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
         let mut header = [0; SEGMENT_HEADER_BYTES];
         header.copy_from_slice(&bytes);
@@ -125,6 +130,7 @@ impl SegmentHeader {
         let name = String::from_utf8_lossy(&content[47..47 + name_len]);
         Ok(Self {
             owner: Owner { cluster: name.into_owned(), node: NodeId(u32_at(content, 10)) },
+            log_id: u64_at(content, LOG_ID_OFFSET),
             sequence,
             file_bytes: u64_at(content, 22),
             previous_token: Token(u64_at(content, 30)),

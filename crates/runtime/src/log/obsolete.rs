@@ -4,7 +4,7 @@
 //! |---|---|
 //! | is the intact segment | becomes the spare, or is removed |
 //! | is a partial copy of it, or a stray | is removed |
-//! | is foreign, or a stray of another node or cluster | stays, and is reported |
+//! | is foreign, or a stray of another log | stays, and is reported |
 //! | is in use | is *deferred*: this table applies again a second later |
 //! | cannot be inspected, because of an I/O error | is left to the next start |
 //!
@@ -99,19 +99,20 @@ impl Log {
         let name = segment_name(sequence);
         let found = self.dir.file_id(&name);
         let is_replaced = found.is_some() && found != id;
-        if is_replaced || self.has_other_owner(&name)? {
+        if is_replaced || self.is_of_other_log(&name)? {
             self.needed.report_spared(sequence);
             return Ok(());
         }
         self.dir.remove_if_present(&name)
     }
 
-    /// Whether the file's header names another node or cluster. A header that is lost or damaged
+    /// Whether the file's header has another owner or log ID. A header that is lost or damaged
     /// proves nothing: a rewrite leaves such segments of this log behind.
-    fn has_other_owner(&self, name: &str) -> io::Result<bool> {
+    fn is_of_other_log(&self, name: &str) -> io::Result<bool> {
+        let is_other = |it: SegmentHeader| it.owner != self.owner || it.log_id != self.tail.log_id;
         let mut header = [0; SEGMENT_HEADER_BYTES];
         match self.dir.read_at(name, 0, &mut header) {
-            Ok(()) => Ok(SegmentHeader::decode(&header).is_ok_and(|it| it.owner != self.owner)),
+            Ok(()) => Ok(SegmentHeader::decode(&header).is_ok_and(is_other)),
             Err(error) if InUse::of(&error).is_some() => Err(error),
             Err(_) => Ok(false),
         }

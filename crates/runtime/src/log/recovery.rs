@@ -447,6 +447,7 @@ impl Segment {
 
         Ok(Tail {
             file,
+            log_id: self.header.log_id,
             sequence: self.header.sequence,
             file_bytes,
             end,

@@ -215,7 +215,7 @@ impl SimulatedLog {
         let verified = VerifiedLog::read(WaitingDir::new(Arc::new(self.disk.clone())), owner)?;
         verified.loss().map_or(Ok(()), Err)?;
         let stream = verified.stream();
-        let mut log = verified.open(self.segment_bytes)?;
+        let mut log = verified.open(self.segment_bytes, 0)?;
         let records = stream.read(|records| records.collect())?;
 
         log.spare.disable_thread();

@@ -432,6 +432,7 @@ fn impossible_sequence_number_is_damage() {
     for sequence in [0, u64::MAX - 1, u64::MAX] {
         let header = SegmentHeader {
             owner: owner(),
+            log_id: 0,
             sequence,
             file_bytes: SEGMENT_BYTES,
             previous_token: Token(7),

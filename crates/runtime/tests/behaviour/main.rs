@@ -22,3 +22,4 @@ mod starts;
 mod storage_ids;
 #[cfg(feature = "tls")]
 mod tls;
+mod two_logs;

@@ -92,7 +92,7 @@ fn start_skips_unreadable_obsolete_segment_next_to_log() {
 
     let mut waiting = WaitingDir::new(Arc::new(dir.clone()));
     waiting.notifier = Arc::new(Notifier::new(|notice| panic!("{notice}")));
-    let mut log = VerifiedLog::read(waiting, owner()).unwrap().open(SEGMENT_BYTES).unwrap();
+    let mut log = VerifiedLog::read(waiting, owner()).unwrap().open(SEGMENT_BYTES, 0).unwrap();
     assert_eq!(log.newest(), Token(41));
 
     dir.release();
@@ -182,7 +182,7 @@ fn start_waits_and_warns_of_file_in_use() {
     for (disk, name) in [(new_disk(), "spare".to_owned()), (running(5).0, segment_name(1))] {
         let dir = WindowsDisk::of(disk);
         dir.hold(&name, Hold::Reads);
-        let start = |dir| VerifiedLog::read(dir, owner())?.open(SEGMENT_BYTES).map(drop);
+        let start = |dir| VerifiedLog::read(dir, owner())?.open(SEGMENT_BYTES, 0).map(drop);
 
         let mut waiting = WaitingDir::new(Arc::new(dir.clone()));
         let error = start(waiting.without_wait()).unwrap_err();

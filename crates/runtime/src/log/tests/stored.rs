@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::*;
 use crate::log::format::Kind;
+use crate::log::{VerifiedLog, WaitingDir};
 
 fn load(fixture: &str) -> Disk {
     let disk = new_disk();
@@ -53,4 +54,19 @@ fn compacted_log_of_release_opens_and_knows_its_end() {
 
     disk.remove(&disk.segments().pop().unwrap()).unwrap();
     assert!(matches!(end::loss(&disk), Some(Error::Truncated { durable: Token(20), .. })));
+}
+
+#[test]
+fn log_of_release_keeps_its_id() {
+    for (fixture, log_id) in [("finished-0.1.5", 0), ("with-id-0.2.0", 0x0102_0304_0506_0708)] {
+        let disk = load(fixture);
+        let verified = VerifiedLog::read(WaitingDir::new(Arc::new(disk.clone())), owner()).unwrap();
+        let mut log = verified.open(SEGMENT_BYTES, 9).unwrap();
+        log.append(&mut frames(144..=200, None)).unwrap();
+
+        assert_eq!(open(&disk).unwrap().1, expected(101..=200), "{fixture}");
+        for name in disk.segments() {
+            assert_eq!(SegmentHeader::decode(&disk.bytes(&name)).unwrap().log_id, log_id);
+        }
+    }
 }
