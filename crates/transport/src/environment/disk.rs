@@ -6,7 +6,7 @@
 //! 3. A durable checkpoint is stored first, followed by the records from its `keep_from` on. Older
 //!    records and checkpoints are deleted.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use crate::environment::GateError;
@@ -166,6 +166,18 @@ impl<R> Disk<R> {
         }
         let index = rest.binary_search_by_key(&token, |stored| stored.token);
         Some((&rest.get(index.ok()?)?.record, None))
+    }
+
+    /// Deletes those `records` that are durable, except the checkpoint, and leaves the later ones in
+    /// the set.
+    pub(crate) fn discard(&mut self, records: &mut BTreeSet<Token>) {
+        if records.first().is_none_or(|first| *first > self.durable_to) {
+            return;
+        }
+
+        let checkpoint = self.checkpoint.map(|_| self.durable[0].token);
+        self.durable.retain(|it| Some(it.token) == checkpoint || !records.contains(&it.token));
+        *records = records.split_off(&self.durable_to.next());
     }
 
     /// Makes the first buffered record durable.

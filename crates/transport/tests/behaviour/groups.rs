@@ -1,5 +1,6 @@
 //! Process groups: isolation between groups, and compaction of the shared log.
 
+mod discards;
 mod founding;
 mod on_demand;
 
@@ -48,6 +49,7 @@ enum Action {
     /// Writes a checkpoint that retains this many of the latest records.
     Checkpoint(u64, usize),
     CheckpointFrom(u64, Token),
+    Discard(Token),
     Send(u64),
     SendEarly(u64),
     /// Keeps the deadline in the past forever.
@@ -80,6 +82,7 @@ impl Process for TestNode {
             }
             Input::Request(Action::WakeNow) => self.deadline = Some(cx.now()),
             Input::Request(Action::CheckpointFrom(value, from)) => drop(cx.checkpoint(value, from)),
+            Input::Request(Action::Discard(token)) => cx.discard(&[token]),
             Input::Request(Action::EmitLastToken) => cx.emit_early(cx.last_token().0),
             Input::Request(Action::Checkpoint(value, needed)) => {
                 let older = self.recovered.iter().map(|stored| stored.token);
