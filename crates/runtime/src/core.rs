@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use transport::codec::{Bincode, Codec};
 use transport::environment::{ClusterVersions, EffectOf, Gate, Management, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
@@ -65,7 +66,7 @@ impl<P, H> Core<P, H>
 where
     P: Process,
     P::Message: Serialize,
-    P::Record: Serialize,
+    P::Record: Serialize + DeserializeOwned,
     H: Handler<P::Event>,
 {
     pub(crate) fn new(
@@ -238,7 +239,7 @@ impl<H> Outputs<H> {
     where
         P: Process,
         P::Message: Serialize,
-        P::Record: Serialize,
+        P::Record: Serialize + DeserializeOwned,
         H: Handler<P::Event>,
     {
         match effect {
@@ -262,23 +263,32 @@ impl<H> Outputs<H> {
                 }
                 Ok(())
             }
-            Effect::Persist { token, record } => self.persist(token, None, &record),
+            Effect::Persist { token, record } => self.persist::<P>(token, None, &record),
             Effect::Checkpoint { token, record, keep_from } => {
-                self.persist(token, Some(keep_from), &record)
+                self.persist::<P>(token, Some(keep_from), &record)
             }
         }
     }
 
-    fn persist<R: Serialize>(
+    fn persist<P: Process<Record: Serialize + DeserializeOwned>>(
         &mut self,
         token: Token,
         keep_from: Option<Token>,
-        record: &R,
+        record: &P::Record,
     ) -> Result<(), Error> {
         let bytes_max = self.record_bytes_max;
-        let encode = |out: &mut Vec<u8>| Bincode.encode(record, out, bytes_max);
-        self.frames
-            .push(token, keep_from, encode)
-            .map_err(|error| Error::Record { reason: error.to_string() })
+        let encode = |out: &mut Vec<u8>| {
+            let start = out.len();
+            Bincode.encode(record, out, bytes_max).map_err(|error| error.to_string())?;
+
+            // In the log, an undecodable record would make every restart fail.
+            if !P::VERIFIES_RECORDS
+                && let Err(error) = Bincode.decode::<P::Record>(&out[start..])
+            {
+                return Err(format!("a restart could not decode it: {error}"));
+            }
+            Ok(())
+        };
+        self.frames.push(token, keep_from, encode).map_err(|reason| Error::Record { reason })
     }
 }

@@ -160,7 +160,7 @@ pub enum Error {
     /// The process violated the contract for record tokens.
     #[error(transparent)]
     Contract(#[from] GateError),
-    /// A record exceeds the size limit, or cannot be encoded.
+    /// A record exceeds the size limit, or cannot be encoded and decoded again.
     #[error("a record cannot be stored: {reason}")]
     Record {
         /// The encoding error.

@@ -59,7 +59,7 @@ impl<P, H> EventLoop<P, H>
 where
     P: Process,
     P::Message: Serialize + DeserializeOwned + 'static,
-    P::Record: Serialize,
+    P::Record: Serialize + DeserializeOwned,
     H: Handler<P::Event>,
 {
     /// Runs until the node exits, and returns the cause.

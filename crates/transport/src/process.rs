@@ -131,6 +131,11 @@ pub trait Process: Sized {
     /// the loss of a log file. A wrapper forwards it only if it stores no state of its own.
     const REWRITES_LOG: bool = false;
 
+    /// Whether the process itself ensures that its records can be decoded again, as with
+    /// [`Context::verify`]. Otherwise `runtime` decodes each record before it stores it. A wrapper
+    /// forwards it only if it stores no state of its own.
+    const VERIFIES_RECORDS: bool = false;
+
     /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>);
 

@@ -81,7 +81,8 @@ where
     let node = Runtime::<SoleVoter<R>>::start(config, &(), move |()| _ = sender.send(()))?;
     for record in records {
         assert!(node.request(record).is_ok());
-        events.recv_timeout(WAIT_MAX).unwrap();
+        // A node that exits drops the sender.
+        assert_ne!(events.recv_timeout(WAIT_MAX), Err(mpsc::RecvTimeoutError::Timeout));
     }
     node.stop()
 }
@@ -140,4 +141,21 @@ fn build_with_inserted_variant_is_rejected() {
     }
     assert!(matches!(StoppedLog::open::<Inserted>(path), Err(Error::VariantMoved { .. })));
     assert_eq!(run(path, [Old::Deposit]), Ok(()));
+}
+
+#[derive(Deserialize, Serialize)]
+struct Payment {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<u8>,
+}
+
+#[test]
+fn undecodable_record_is_not_stored() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    let result = run(path, [Payment { note: Some(1) }, Payment { note: None }]);
+    assert!(matches!(result, Err(Error::Record { .. })), "{result:?}");
+
+    assert_eq!(run(path, [Payment { note: Some(2) }]), Ok(()));
+    assert_eq!(StoppedLog::open::<Payment>(path).unwrap().1.len(), 2);
 }

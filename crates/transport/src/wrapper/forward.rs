@@ -7,7 +7,7 @@
 ///
 /// | different type | items to define |
 /// |---|---|
-/// | `Record` | `fit`. Listing it also excepts `REWRITES_LOG` |
+/// | `Record` | `fit`. Listing it also excepts `REWRITES_LOG` and `VERIFIES_RECORDS` |
 /// | `Message` | `fit_messages`, `message_weight_bytes` and `is_bulk`. Listing the first excepts all three |
 /// | `Request` or `Event` | `shut_down`, and `MANAGEMENT` with [`forward_management!`](crate::forward_management) |
 ///
@@ -44,7 +44,10 @@
 macro_rules! forward_process {
     ($field:tt: $inner:ty $(, except $($own:ident),+)? $(,)?) => {
         $crate::forward_process_item!(
-            [MANAGEMENT REWRITES_LOG fit fit_messages message_weight_bytes is_bulk shut_down]
+            [
+                MANAGEMENT REWRITES_LOG VERIFIES_RECORDS
+                fit fit_messages message_weight_bytes is_bulk shut_down
+            ]
             [$($($own)+)?] $field $inner
         );
     };
@@ -128,6 +131,12 @@ macro_rules! forward_process_item {
     (REWRITES_LOG [REWRITES_LOG $($own:ident)*] $field:tt $inner:ty) => {};
     (REWRITES_LOG [] $field:tt $inner:ty) => {
         const REWRITES_LOG: bool = <$inner as $crate::Process>::REWRITES_LOG;
+    };
+
+    (VERIFIES_RECORDS [fit $($own:ident)*] $field:tt $inner:ty) => {};
+    (VERIFIES_RECORDS [VERIFIES_RECORDS $($own:ident)*] $field:tt $inner:ty) => {};
+    (VERIFIES_RECORDS [] $field:tt $inner:ty) => {
+        const VERIFIES_RECORDS: bool = <$inner as $crate::Process>::VERIFIES_RECORDS;
     };
 
     (fit [fit $($own:ident)*] $field:tt $inner:ty) => {};
