@@ -48,6 +48,7 @@ impl Process for Probe {
 
     const MANAGEMENT: Option<Management<Self>> = Some(Management::new());
     const REWRITES_LOG: bool = true;
+    const VERIFIES_RECORDS: bool = true;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         if let Input::Start | Input::Request(_) = input {
@@ -198,6 +199,7 @@ fn forwarded<W: Recover>(
         }
     }
     check("REWRITES_LOG", W::REWRITES_LOG);
+    check("VERIFIES_RECORDS", W::VERIFIES_RECORDS);
     check("message_weight_bytes", weights.iter().any(|bytes| (1_000..1_100).contains(bytes)));
 
     let events = driver.shut_down(vec![request(ID)], Time::ZERO).events;
@@ -234,8 +236,8 @@ fn every_wrapper_forwards_every_provided_item() {
     let all = provided_items();
     assert_eq!(forwarded::<Journaled<Probe>>(identity, identity), all);
 
-    // A rewrite of the log would lose the records of the other wrappers.
-    let all = &all - &["REWRITES_LOG"].into();
+    // The other wrappers have records of their own, which the process neither rewrites nor verifies.
+    let all = &all - &["REWRITES_LOG", "VERIFIES_RECORDS"].into();
     assert_eq!(forwarded::<Traced<Probe>>(traced, identity), all);
     assert_eq!(forwarded::<Restored<Probe>>(restored, identity), all);
     assert_eq!(forwarded::<CheckedRestore<Probe>>(checked, identity), all);

@@ -85,6 +85,8 @@ impl Process for Store {
     type Event = Event;
     type Record = Record;
 
+    const VERIFIES_RECORDS: bool = true;
+
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         self.replica.start(cx);
         match input {
