@@ -172,7 +172,7 @@ fn verify_junction(
     if end != last.header.end_before(rewrite) || scan.newest != rewrite.previous_token {
         return Err(last.damaged(end));
     }
-    Ok(())
+    last.verify_same_log(rewrite)
 }
 
 /// The index at which the last contiguous run of sequence numbers begins.
@@ -235,6 +235,7 @@ fn verify_from(
         let sequence = segment.header.sequence;
         match &next {
             Some(successor) => {
+                segment.verify_same_log(&successor.header)?;
                 let end = segment.header.end_before(&successor.header);
                 let intact_to = segment.scan(&mut scan, Some(end))?;
                 if intact_to != end || scan.newest != successor.header.previous_token {
@@ -504,5 +505,10 @@ impl Segment {
 
     pub(super) fn damaged(&self, offset: usize) -> Error {
         Error::Damaged { file: self.name.clone(), offset: offset as u64 }
+    }
+
+    /// Verifies that a later header has the same log ID.
+    fn verify_same_log(&self, later: &SegmentHeader) -> Result<(), Error> {
+        if self.header.log_id == later.log_id { Ok(()) } else { Err(self.damaged(0)) }
     }
 }

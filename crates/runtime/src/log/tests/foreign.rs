@@ -2,7 +2,7 @@
 
 use super::rewrite::{REWRITE, rewrite, running};
 use super::*;
-use crate::log::{Condition, segment_name};
+use crate::log::{Condition, VerifiedLog, WaitingDir, segment_name};
 
 /// The first segment of a log with the same header and the same first records, up to `shared`.
 fn diverged_after(shared: u64) -> Vec<u8> {
@@ -111,4 +111,22 @@ fn start_removes_only_strays_of_its_owner() {
         assert_eq!(disk.read(&name).ok(), is_kept.then(|| source.bytes(&name)));
         assert_eq!(log.needed.take_spared(), is_kept.then_some(1));
     }
+}
+
+#[test]
+fn segments_of_two_logs_are_not_joined() {
+    let [own, other] = [1, 2].map(|log_id| {
+        let disk = new_disk();
+        let verified = VerifiedLog::read(WaitingDir::new(Arc::new(disk.clone())), owner()).unwrap();
+        let mut log = verified.open(SEGMENT_BYTES, log_id).unwrap();
+        for token in 1..=40 {
+            log.append(&mut frames([token], None)).unwrap();
+        }
+        disk
+    });
+    assert_eq!(open(&own).unwrap().1, expected(1..=40));
+
+    let name = segment_name(1);
+    own.move_in(&name, &other.bytes(&name));
+    assert!(matches!(open(&own), Err(Error::Damaged { file, .. }) if file == name));
 }
