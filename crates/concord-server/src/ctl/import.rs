@@ -46,7 +46,7 @@ use std::time::Instant;
 use redis_machine::phrases::NOT_EMPTY;
 
 use super::access::Access;
-use super::client::Client;
+use super::client::{Client, Reply};
 use super::{load, retry};
 use crate::exit::{BadInput, Ending};
 use crate::password::Secret;
@@ -188,6 +188,11 @@ impl Import {
             ));
         }
 
+        // Only an ordinary client can see a load whose marker has been evicted.
+        let size = target.call(&[b"DBSIZE"])?;
+        let is_loading =
+            matches!(size, Reply::Error(text) if text.starts_with("LOADING an import"));
+
         load::enter_as_guest(target.client())?;
         let (mut marker, mut keys) = (String::new(), 0);
         with_retries(&mut || {
@@ -212,8 +217,8 @@ impl Import {
 
         let contents = match marker.as_str() {
             "" if keys == 0 => Contents::Empty,
-            "" => Contents::Live,
-            source if source == run.marker_text(name) => Contents::OwnImport,
+            "" if !is_loading => Contents::Live,
+            source if run.is_named_by(source, name) => Contents::OwnImport,
             _ => Contents::OtherImport,
         };
         if self.replace || matches!(contents, Contents::Empty | Contents::OwnImport) {
@@ -249,6 +254,7 @@ impl Run {
         }
 
         match shard {
+            Some(_) if contents == Contents::Live => self.forget_shards()?,
             _ if !owns_marker => {}
             Some(shard) => self.finish_shard(&shard)?,
             None => self.execute(&[b"DEL", MARKER.as_bytes()])?,
@@ -258,8 +264,9 @@ impl Run {
         self.source.notes.iter().for_each(|note| log!("note: {note}"));
         if contents == Contents::OtherImport {
             log!(
-                "note: an import from another source was unfinished. Clients get LOADING until it \
-                 ends, or you accept its keys with DEL {MARKER}"
+                "note: an import from another source, or one whose marker has been evicted, was \
+                 unfinished. Clients get LOADING until it ends, or you accept its keys with \
+                 DEL {MARKER}"
             );
         }
         say!("{name}: {verified} keys and {libraries} function libraries copied and verified");
@@ -274,15 +281,15 @@ impl Run {
         Ok(Ending::Violated)
     }
 
-    /// The text of the marker for the source with this name.
-    fn marker_text<'a>(&'a self, name: &'a str) -> &'a str {
-        self.source.shard.as_ref().map_or(name, |shard| &shard.cluster)
+    /// Whether a marker is that of the source, which has this name.
+    fn is_named_by(&self, marker: &str, name: &str) -> bool {
+        self.source.shard.as_ref().map_or(marker == name, |shard| shard.is_named_by(marker))
     }
 
     /// Keeps the other clients out, unless the import runs beside live keys. Returns `true` if the
     /// marker is that of this source.
     fn begin_load(&mut self, name: &str, replaces: bool, contents: Contents) -> io::Result<bool> {
-        let text = self.marker_text(name).to_owned();
+        let text = self.source.shard.as_ref().map_or(name, |shard| &shard.cluster).to_owned();
         let client = self.target.server.client();
         if !replaces {
             load::enter_as_owner(client)?;

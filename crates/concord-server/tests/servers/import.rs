@@ -361,7 +361,7 @@ fn disconnected_replica_is_rejected() {
     pair.import(&[]).expect(0, &["1 keys"]);
 }
 
-/// Relays present one Redis as each primary of a cluster.
+/// Relays present one Redis as each primary of a cluster. The first fails over to a new node.
 #[test]
 fn cluster_serves_only_after_last_primary() {
     let Some(mut pair) = Migration::new(&[]) else { return };
@@ -376,8 +376,8 @@ fn cluster_serves_only_after_last_primary() {
     let [first, second, foreign, denied] = [
         "a :1 myself,master - 0 0 1 connected 0-99\nb :2 master - 0 0 2 connected 100-16383\n\
          c :3 slave a 0 0 1 connected\n",
-        "b :2 myself,master - 0 0 2 connected 100-16383\na :1 master - 0 0 1 connected 0-99\n\
-         c :3 slave a 0 0 1 connected\n",
+        "b :2 myself,master - 0 0 2 connected 100-16383\na :1 slave 0 0 0 3 connected\n\
+         0 :3 master - 0 0 3 connected 0-99\n",
         "d :4 myself,master - 0 0 1 connected 0-16383\n",
         "",
     ]
@@ -395,6 +395,13 @@ fn cluster_serves_only_after_last_primary() {
 
     // A cluster that serves keeps serving.
     pair.import_from(&first, &["--replace"]).expect(0, &["1 keys"]);
+    assert_all_copied(&mut pair);
+
+    // The import of a primary cleans up after a load that was ended by hand.
+    pair.target.run("FLUSHALL");
+    pair.import_from(&first, &["--replace"]).expect(0, &["1 of 2"]);
+    pair.target.run("DEL concord:import");
+    pair.import_from(&second, &["--replace"]).expect(0, &["1 keys"]);
     assert_all_copied(&mut pair);
 
     pair.target.run("FLUSHALL");
