@@ -256,7 +256,8 @@ fn every_wrapper_forwards_every_provided_item() {
     let group = GroupId(1);
     let config = |probe| groups::Config::new(ID, [ID]).groups([(group, probe)]);
     let request = |request| groups::Request::Ask { group, request };
-    assert_eq!(forwarded::<Groups<Probe>>(config, request), &all - &per_group.into());
+    let expected = &(&all - &per_group.into()) | &["VERIFIES_RECORDS"].into();
+    assert_eq!(forwarded::<Groups<Probe>>(config, request), expected);
 }
 
 #[test]
