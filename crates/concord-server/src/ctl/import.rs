@@ -46,7 +46,7 @@ use std::time::Instant;
 use redis_machine::phrases::NOT_EMPTY;
 
 use super::access::Access;
-use super::client::{Client, Reply};
+use super::client::Client;
 use super::{load, retry};
 use crate::exit::{BadInput, Ending};
 use crate::password::Secret;
@@ -189,9 +189,8 @@ impl Import {
         }
 
         // Only an ordinary client can see a load whose marker has been evicted.
-        let size = target.call(&[b"DBSIZE"])?;
-        let is_loading =
-            matches!(size, Reply::Error(text) if text.starts_with("LOADING an import"));
+        let size = target.client().request(&["DBSIZE"]);
+        let is_loading = size.is_err_and(|it| it.to_string().starts_with("LOADING an import"));
 
         load::enter_as_guest(target.client())?;
         let (mut marker, mut keys) = (String::new(), 0);

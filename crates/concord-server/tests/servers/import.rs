@@ -407,6 +407,12 @@ fn cluster_serves_only_after_last_primary() {
     pair.target.run("FLUSHALL");
     pair.import_from(&denied, &["--replace"]).expect(0, &["the other primaries"]);
     assert_all_copied(&mut pair);
+
+    // The keys do not fit, and the marker is the oldest.
+    pair.target.run("FLUSHALL; CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru");
+    repeat(&mut pair.source, 60, "call('SET', 'key' .. i, string.rep('x', 1e5))");
+    pair.import_from(&first, &["--replace"]).expect(1, &["1 of 2"]);
+    pair.import_from(&second, &["--replace"]).expect(1, &["marker has been evicted"]);
 }
 
 #[test]
