@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use replica::{Config, Event, Message, Routed};
+use serde_json::json;
 use transport::cluster::Cluster;
 use transport::{FinalEvent, Input, NodeId, RequestId};
 
@@ -152,4 +153,71 @@ fn follower_reads_are_not_forwarded() {
         cluster.settle().unwrap();
         assert_eq!(final_event(&cluster, follower, 2), Some(&done(2, 1)));
     }
+}
+
+#[test]
+fn response_to_earlier_copy_completes_read() {
+    let [leader, follower, _] = IDS;
+    let interval = Duration::from_millis(20);
+    let mut cluster = start_cluster(|id| config(id).resend_interval(interval));
+    cluster.request(follower, request(1, Op::Len)).unwrap();
+    let first = cluster.take(follower, leader).pop().unwrap();
+
+    cluster.advance(2 * interval);
+    cluster.wake(follower).unwrap();
+    assert!(matches!(cluster.take(follower, leader)[..], [Message::Forward(_)]), "a copy is lost");
+
+    cluster.step(leader, Input::Message { from: follower, message: first }).unwrap();
+    cluster.settle().unwrap();
+    assert_eq!(final_event(&cluster, follower, 1), Some(&done(1, 0)));
+}
+
+#[test]
+fn progress_of_held_request_precedes_echo() {
+    let [leader, follower, _] = IDS;
+    let mut cluster = start_cluster(config);
+    cluster.request(follower, request(1, Op::Push(7))).unwrap();
+    let forward = cluster.take(follower, leader).pop().unwrap();
+    let attempt = serde_json::to_value(&forward).unwrap()["Forward"]["attempt"].take();
+    cluster.inject(leader, follower, forward).unwrap();
+
+    let notice = |kind| {
+        serde_json::from_value(json!({ "Notice": { "attempt": attempt, "kind": kind } })).unwrap()
+    };
+    let now = cluster.now();
+    let replies = cluster.inject(leader, follower, notice(json!({ "Probe": now }))).unwrap();
+    assert_eq!(replies, [notice(json!("Progress")), notice(json!({ "Echo": now }))]);
+}
+
+#[test]
+fn leader_returns_request_of_unheard_follower_in_time() {
+    let [leader, follower, _] = IDS;
+    let timeout = Duration::from_secs(1);
+    let configure = |id| config(id).request_timeout(timeout);
+    let mut cluster = Nodes::new(IDS, configure).start().unwrap();
+
+    // The leader gets no acknowledgement from the follower, so it does not know its log. Returns
+    // whether it has responded to a request.
+    let run = |cluster: &mut Nodes| {
+        let mut has_responded = false;
+        while cluster.flush().unwrap() || !cluster.wire.is_empty() {
+            cluster.wire.retain(|it| it.source != follower || it.message.raft().is_none());
+            has_responded |= cluster.wire.iter().any(|it| matches!(it.message, Message::Answer(_)));
+            if !cluster.wire.is_empty() {
+                cluster.deliver(0).unwrap();
+            }
+        }
+        has_responded
+    };
+    cluster.wake(leader).unwrap();
+    run(&mut cluster);
+
+    let start = cluster.now();
+    cluster.request(follower, request(1, Op::Push(7))).unwrap();
+    while !run(&mut cluster) {
+        cluster.wake(leader).unwrap();
+    }
+    let held = cluster.now().since(start);
+    assert!((timeout / 4..timeout * 5 / 8).contains(&held), "{held:?}");
+    assert!(cluster.process(leader).unwrap().machine().numbers().is_empty());
 }
