@@ -38,6 +38,10 @@ service!(Reworded { total: u64 }, |it, amount| deposit(&mut it.total, amount).to
 service!(Renamed { sum: u64 }, |it, amount| deposit(&mut it.sum, amount));
 service!(RenamedCapped { sum: u64 }, |it, amount| deposit(&mut it.sum, amount.min(9)));
 service!(Extended { total: u64, fees: u64, note: Option<u8> }, |it, amount| deposit(&mut it.total, amount));
+service!(Counted { total: u64, calls: u64 }, |it, amount| {
+    it.calls += 1;
+    deposit(&mut it.total, amount)
+});
 service!(Hashed { total: u64 }, |it, amount| deposit(&mut it.total, amount), it.total);
 service!(Rehashed { total: u64 }, |it, amount| deposit(&mut it.total, amount), !it.total);
 service!(HashedCapped { total: u64 }, |it, amount| deposit(&mut it.total, amount.min(9)), it.total);
@@ -86,6 +90,7 @@ fn same_behaviour_passes() {
     assert_eq!(starts::<Plain, Plain>(), [true; 2]);
     assert_eq!(starts::<Listed, Listed>(), [true; 2]);
     assert_eq!(starts::<Plain, Extended>(), [true; 2]);
+    assert_eq!(starts::<Plain, Counted>(), [true; 2]);
     assert_eq!(starts::<Extended, Plain>(), [true; 2]);
     assert_eq!(starts::<Plain, Renamed>(), [true; 2]);
 }
