@@ -45,6 +45,15 @@ impl RequestEffects {
         self.expected.insert(request.id, expected);
     }
 
+    /// Expects no log of a successor that has lost its disk.
+    pub(super) fn on_lost_disk(&mut self, node: NodeId) {
+        for expected in self.expected.values_mut() {
+            if let Expected::Transfer { to, .. } = expected {
+                to.take_if(|to| *to == node);
+            }
+        }
+    }
+
     pub(super) fn on_event(
         &mut self,
         node: NodeId,

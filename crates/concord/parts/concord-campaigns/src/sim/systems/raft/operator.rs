@@ -104,7 +104,7 @@ pub(super) struct Operator {
     /// The length of the prefix of `ACTIONS` that is allowed.
     actions: usize,
     pending: Answers,
-    effects: RequestEffects,
+    pub(super) effects: RequestEffects,
     requests: u64,
     /// The newest membership known to be committed.
     members: (Index, Members),

@@ -128,7 +128,11 @@ impl Workload<KvNode> for RaftWorkload {
     }
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, KvNode>) -> Option<KvConfig> {
-        self.wipes.borrow_mut().wipe(node, cluster)
+        let config = self.wipes.borrow_mut().wipe(node, cluster)?;
+        if let Some(operator) = &mut self.operator {
+            operator.effects.on_lost_disk(node);
+        }
+        Some(config)
     }
 
     fn on_triggered_fault(&mut self, _: NodeId, _: &'static str, cx: &mut Cx<'_>) {
