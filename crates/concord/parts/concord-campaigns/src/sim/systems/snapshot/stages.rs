@@ -108,12 +108,13 @@ impl Plan {
         }
     }
 
-    /// Whether the stages may overflow a queue. Backpressure reaches the sources only in a pipeline.
+    /// Whether the stages may overflow a queue. Backpressure reaches the sources only in a pipeline,
+    /// and a stray item can close a cycle.
     const fn may_overflow(&self) -> bool {
         match self.senders {
             _ if self.window.is_none() => false,
             Senders::Careful => false,
-            Senders::CarefulSources => !self.shape.is_pipeline(),
+            Senders::CarefulSources => self.strays || !self.shape.is_pipeline(),
             Senders::Careless => true,
         }
     }

@@ -91,6 +91,8 @@ struct Epoch {
     has_restarted: bool,
     /// The nodes that have lost a disk.
     wiped: BTreeSet<NodeId>,
+    /// The nodes that have crashed before their first start was durable. No peer learns of that run.
+    unannounced: BTreeSet<NodeId>,
     has_strayed: bool,
     /// Whether handshakes of an earlier restore of the same checkpoint may still arrive. They look
     /// like restarts.
@@ -99,7 +101,14 @@ struct Epoch {
 
 impl Epoch {
     const fn new(launch: Launch, has_twin: bool) -> Self {
-        Self { launch, has_restarted: false, wiped: BTreeSet::new(), has_strayed: false, has_twin }
+        Self {
+            launch,
+            has_restarted: false,
+            wiped: BTreeSet::new(),
+            unannounced: BTreeSet::new(),
+            has_strayed: false,
+            has_twin,
+        }
     }
 
     /// Whether `Checkpointed` may have lost an item.
@@ -256,7 +265,8 @@ impl<S: Stack> Clients<S> {
                 // A sender that has lost its disk may take its receiver's empty log for a first
                 // start. The items that went to the receiver's lost disk are then missing.
                 let are_both_wiped = epoch.wiped.contains(from) && epoch.wiped.contains(to);
-                let excuses_restart = !self.is_checkpointed() && !are_both_wiped;
+                let excuses_restart =
+                    !self.is_checkpointed() && !are_both_wiped && !epoch.unannounced.contains(to);
                 let Err(loss) = journals.check_intact(sender, receiver, excuses_restart) else {
                     continue;
                 };
@@ -389,6 +399,12 @@ impl<S: Stack> Workload<S> for Clients<S> {
         self.pending.crashed(node);
         if !self.restoring.contains(&node) {
             self.epoch_mut().has_restarted = true;
+        }
+    }
+
+    fn on_restart(&mut self, node: NodeId, cx: Cx<'_, '_, S>) {
+        if cx.process(node).is_some_and(S::is_first_start) && !self.epoch().wiped.contains(&node) {
+            self.epoch_mut().unannounced.insert(node);
         }
     }
 

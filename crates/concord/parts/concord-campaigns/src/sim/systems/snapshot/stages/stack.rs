@@ -48,6 +48,11 @@ pub(super) trait Stack:
 
     fn stage(&self) -> &Stage;
 
+    /// Whether bare `Snapshotting` has found no record of an earlier start.
+    fn is_first_start(&self) -> bool {
+        false
+    }
+
     fn is_marker(message: &Self::Message) -> bool;
 }
 
@@ -93,6 +98,10 @@ impl Stack for Bare {
 
     fn stage(&self) -> &Stage {
         self.process()
+    }
+
+    fn is_first_start(&self) -> bool {
+        self.incarnation() == 1
     }
 
     fn is_marker(message: &Self::Message) -> bool {
