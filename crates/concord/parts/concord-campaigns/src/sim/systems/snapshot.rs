@@ -47,8 +47,8 @@ use crate::error::TestbedError;
 const SEEDS_PER_RESTORE: u64 = 4;
 
 /// A small frame has room for a report with the few transfers of the last phase.
-const SMALL_FRAME_BYTES: usize = 200;
-const SMALL_FRAME_BYTES_PER_NODE: usize = 28;
+const SMALL_FRAME_BYTES: usize = 180;
+const SMALL_FRAME_BYTES_PER_NODE: usize = 8;
 
 /// The campaign, which runs [`Snapshot`], [`Restore`] or a plan of [`stages`] for each seed.
 pub(super) const ENTRY: Entry = Entry { run, ..Entry::of::<Snapshot>() };
