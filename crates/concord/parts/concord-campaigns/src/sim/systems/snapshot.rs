@@ -46,7 +46,7 @@ use crate::error::TestbedError;
 /// One in this many seeds restores a snapshot.
 const SEEDS_PER_RESTORE: u64 = 4;
 
-/// A small frame has room for a report with the few transfers of the last phase.
+/// A small frame has room for most reports, but not for one with many transfers.
 const SMALL_FRAME_BYTES: usize = 180;
 const SMALL_FRAME_BYTES_PER_NODE: usize = 8;
 

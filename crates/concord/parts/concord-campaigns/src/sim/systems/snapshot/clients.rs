@@ -4,7 +4,7 @@
 //! |---|---|
 //! | chaos | transfer money, and take a snapshot one time in eight |
 //! | healed | wait until every earlier snapshot has ended, by timeout at the latest |
-//! | last | take a snapshot at each node in turn, concurrently with transfers; each must complete, unless a full session has dropped a transfer |
+//! | last | take a snapshot at each node in turn, concurrently with transfers; each must complete, unless a full session has dropped a transfer, or its report exceeds a frame |
 //!
 //! Every reported cut must agree with the vector clocks. It must conserve money unless a node has
 //! crashed, because a restarted bank has its initial balance. Nothing is lost in the last phase, so
@@ -52,6 +52,8 @@ pub(crate) struct Clients {
     pays_any_member: bool,
     /// The number of messages that were dropped for their size.
     pub(super) oversized: u64,
+    /// That number when the current snapshot of the last phase began.
+    oversized_before_last: u64,
     /// The channels whose sessions were full: their messages may be lost.
     lossy: BTreeSet<(NodeId, NodeId)>,
     /// When the last phase began.
@@ -78,6 +80,7 @@ impl Clients {
             limits_bytes: limits.limits_bytes,
             pays_any_member: limits.pays_any_member,
             oversized: 0,
+            oversized_before_last: 0,
             lossy: BTreeSet::new(),
             settled_at: None,
             settled_money: None,
@@ -164,6 +167,7 @@ impl Clients {
         }
         let id = self.take(NodeId(node), cx);
         self.last = Some((id, node));
+        self.oversized_before_last = self.oversized;
     }
 
     /// Checks a reported cut against the vector clocks, and for conservation of money.
@@ -257,9 +261,11 @@ impl Clients {
                 if self.last.is_none_or(|(last, _)| last != *id) {
                     return Ok(());
                 }
-                if let AbortReason::MessagesLost { from, to } = *reason
-                    && self.lossy.contains(&(from, to))
-                {
+                let is_excused = match *reason {
+                    AbortReason::MessagesLost { from, to } => self.lossy.contains(&(from, to)),
+                    _ => self.oversized > self.oversized_before_last,
+                };
+                if is_excused {
                     self.take_last(node.0 + 1, cx);
                     return Ok(());
                 }
