@@ -263,7 +263,8 @@ impl Clients {
                 }
                 let is_excused = match *reason {
                     AbortReason::MessagesLost { from, to } => self.lossy.contains(&(from, to)),
-                    _ => self.oversized > self.oversized_before_last,
+                    AbortReason::Timeout { .. } => self.oversized > self.oversized_before_last,
+                    _ => false,
                 };
                 if is_excused {
                     self.take_last(node.0 + 1, cx);
