@@ -220,6 +220,13 @@ impl Import {
             source if run.is_named_by(source, name) => Contents::OwnImport,
             _ => Contents::OtherImport,
         };
+        if let Some(error) = run.source.nodes_error.as_ref().filter(|_| contents != Contents::Live)
+        {
+            return reject(format!(
+                "{name} rejects CLUSTER NODES, which tells when all primaries are imported: grant \
+                 its user +cluster|nodes ({error})"
+            ));
+        }
         if self.replace || matches!(contents, Contents::Empty | Contents::OwnImport) {
             return Ok(contents);
         }

@@ -404,9 +404,12 @@ fn cluster_serves_only_after_last_primary() {
     pair.import_from(&second, &["--replace"]).expect(0, &["1 keys"]);
     assert_all_copied(&mut pair);
 
-    pair.target.run("FLUSHALL");
+    // Only a cluster that does not serve yet needs the list of primaries.
     pair.import_from(&denied, &["--replace"]).expect(0, &["the other primaries"]);
-    assert_all_copied(&mut pair);
+    pair.target.run("FLUSHALL");
+    pair.import_from(&denied, &["--replace"]).expect(2, &["+cluster|nodes"]);
+    pair.import_from(&first, &["--replace"]).expect(0, &["1 of 2"]);
+    pair.import_from(&denied, &["--replace"]).expect(2, &["+cluster|nodes"]);
 
     // The keys do not fit, and the marker is the oldest.
     pair.target.run("FLUSHALL; CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru");

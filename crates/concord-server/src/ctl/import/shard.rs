@@ -27,7 +27,7 @@ pub(super) struct Shard {
 }
 
 impl Shard {
-    /// Parses the reply to `CLUSTER NODES`. Returns `None` for an error, or if the node has no slots.
+    /// Parses the reply to `CLUSTER NODES`. Returns `None` if the node has no slots.
     pub(super) fn parse(nodes: &str) -> Option<Self> {
         // The slots begin in the ninth field. Brackets enclose one that is being moved.
         fn slots(node: &str) -> Option<&str> {

@@ -55,6 +55,8 @@ pub(super) struct Source {
     pub(super) is_shard: bool,
     /// Its place in that cluster, if it has slots and permits `CLUSTER NODES`.
     pub(super) shard: Option<Shard>,
+    /// Its error for `CLUSTER NODES`.
+    pub(super) nodes_error: Option<String>,
     /// Whether it is a replica without a link to its primary, whose keys are old or missing.
     pub(super) is_stale: bool,
     /// Remarks on data that the import does not cover.
@@ -89,13 +91,25 @@ impl Source {
         }
 
         let nodes = is_shard.then(|| server.call(&[b"CLUSTER", b"NODES"])).transpose()?;
-        let shard = nodes.and_then(|nodes| Shard::parse(&nodes.lossy()));
+        let (shard, nodes_error) = match nodes {
+            Some(Reply::Error(error)) => (None, Some(error)),
+            nodes => (nodes.and_then(|nodes| Shard::parse(&nodes.lossy())), None),
+        };
 
         // Probe for the commands: one that exists fails with an arity error instead.
         let has_deadlines = !server.call(&[b"PEXPIRETIME"])?.is_unknown_command();
         let has_field_deadlines = !server.call(&[b"HPTTL"])?.is_unknown_command();
         let is_stale = info.contains("\nmaster_link_status:down") && !is_concord(&info);
-        Ok(Self { server, is_shard, shard, is_stale, notes, has_deadlines, has_field_deadlines })
+        Ok(Self {
+            server,
+            is_shard,
+            shard,
+            nodes_error,
+            is_stale,
+            notes,
+            has_deadlines,
+            has_field_deadlines,
+        })
     }
 
     /// Reads the type, the deadline and the size of each key.
