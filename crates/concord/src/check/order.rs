@@ -118,13 +118,7 @@ pub(super) fn is_contradicted(input: &Input) -> bool {
 
     let mut ended: Vec<Ended> = match &input.recorded {
         _ if input.has_indexes => return false,
-        Recorded::Operations(history) => (0..history.operations_count())
-            .map(OperationId)
-            .filter_map(|id| {
-                let (_, _, [None, Some(end_ns)]) = history.outline_of(id)? else { return None };
-                Some(Ended { end_ns, call: history.line_of(id)?, end: history.end_line_of(id)? })
-            })
-            .collect(),
+        Recorded::Operations(history) => return history.has_contradicted_lines(),
         Recorded::Transactions(history) if !history.is_sorted_by_time() => (history
             .headers()
             .iter())

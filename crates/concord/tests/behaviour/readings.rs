@@ -181,6 +181,14 @@ fn timestamps_of_completions_alone_leave_order_of_lines() {
     }
     assert_eq!(merge(&stamped(events(shared))).code, 0);
 
+    // Only the key of another shard contradicts the lines.
+    let log = "0 put x 1 ok 1 0 20; 1 get x null ok null 0 25; 0 get y null ok null 0 19";
+    assert_code(&stamped(events(log)), "", 2);
+    let mut codes = [1, 2, 3]
+        .map(|it| check(&stamped(events(log)), &format!("--model kv --shard {it}/3")).code);
+    codes.sort_unstable();
+    assert_eq!(codes, [0, 0, 2]);
+
     // If calls have timestamps, one that is missing does not make the others irrelevant.
     assert_code(&events("0 put x 1 ok 1 10 40; 1 get x null ok 1 20 30; 0 put x 2 ok 2"), "", 2);
 }

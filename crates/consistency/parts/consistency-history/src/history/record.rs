@@ -64,6 +64,7 @@ pub struct History {
     /// The positions of events that were sorted by time. Without it, the position of an event is
     /// its index.
     pub(super) sorted: Option<Positions>,
+    pub(super) has_contradicted_lines: bool,
     skipped: u64,
     pub(super) keying: Keying,
     /// The cached result of [`History::key_place`].

@@ -39,6 +39,8 @@ pub(crate) struct TimestampCheck {
     first_decrease: Option<u64>,
     has_missing: bool,
     has_timed_calls: bool,
+    /// See [`History::has_contradicted_lines`].
+    has_contradiction: bool,
     /// Incomplete once a call has a timestamp.
     spans: IndexedMap<ProcessId, Span>,
 }
@@ -50,6 +52,8 @@ struct Span {
     last_line: u64,
     earliest: Option<u64>,
     latest: Option<u64>,
+    /// The latest timestamp of any process before the last call of this one.
+    before_call: u64,
 }
 
 impl TimestampCheck {
@@ -77,8 +81,18 @@ impl TimestampCheck {
             return;
         }
 
-        let first = Span { first_line: line, last_line: line, earliest: None, latest: None };
+        let first = Span {
+            first_line: line,
+            last_line: line,
+            earliest: None,
+            latest: None,
+            before_call: 0,
+        };
         let span = self.spans.entry(process).or_insert(first);
+        if kind == EventKind::Invoke {
+            span.before_call = self.latest;
+        }
+        self.has_contradiction |= time_ns.is_some_and(|time_ns| time_ns < span.before_call);
         span.last_line = line;
         span.earliest = span.earliest.into_iter().chain(time_ns).min();
         span.latest = span.latest.max(time_ns);
@@ -88,7 +102,8 @@ impl TimestampCheck {
     pub(crate) fn scale(&mut self, factor: u64) -> Option<()> {
         self.latest = self.latest.checked_mul(factor)?;
         self.spans.for_each_mut(|_, span| {
-            for time_ns in [&mut span.earliest, &mut span.latest].into_iter().flatten() {
+            let times = [span.earliest.as_mut(), span.latest.as_mut(), Some(&mut span.before_call)];
+            for time_ns in times.into_iter().flatten() {
                 *time_ns = time_ns.saturating_mul(factor);
             }
         });
@@ -149,6 +164,13 @@ impl History {
         !self.is_sorted_by_time() && ascend_with_ties(times)
     }
 
+    /// Whether only completions have timestamps, and an operation that follows another in the lines
+    /// has an earlier one. For a part of a file, this describes the whole file.
+    #[doc(hidden)]
+    pub const fn has_contradicted_lines(&self) -> bool {
+        self.has_contradicted_lines
+    }
+
     /// Sorts the events by timestamp, so that those of different processes with equal timestamps
     /// are concurrent. Use it for logs that were merged by time. O(n log n).
     ///
@@ -179,18 +201,16 @@ impl History {
             clock.tick(table.time_ns(index), index as u64);
         }
 
-        // Few files need the processes, which cost a lookup for each event.
-        let line = |index: u64| lines.get(index as usize).unwrap_or(0);
+        // Few files need the processes and the lines, which cost a lookup for each event.
         if clock.needs_sorting(layout).is_err() {
+            clock = TimestampCheck::default();
             for (index, (process, kind)) in table.heads().enumerate() {
-                clock.track(process, kind, table.time_ns(index), line(index as u64));
+                let (time_ns, line) = (table.time_ns(index), lines.get(index).unwrap_or(0));
+                clock.tick(time_ns, line);
+                clock.track(process, kind, time_ns, line);
             }
         }
-
-        if !clock.needs_sorting(layout).map_err(|index| Error::TimeFalls { line: line(index) })? {
-            return Self::from_lines(table, lines, skipped);
-        }
-        Self::sorted_by_time(&table, lines, skipped, layout)
+        Self::from_part(table, lines, skipped, &clock, layout)
     }
 
     /// Builds a history from a subset of a file's events. `clock` must have recorded all events.
@@ -202,10 +222,11 @@ impl History {
         layout: Layout,
     ) -> Result<Self, Error> {
         if clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })? {
-            Self::sorted_by_time(&table, lines, skipped, layout)
-        } else {
-            Self::from_lines(table, lines, skipped)
+            return Self::sorted_by_time(&table, lines, skipped, layout);
         }
+        let mut history = Self::from_lines(table, lines, skipped)?;
+        history.has_contradicted_lines = clock.has_contradiction;
+        Ok(history)
     }
 
     /// Builds a history sorted by timestamp. Every event must have one.
