@@ -77,6 +77,23 @@ fn plain_pairs_are_values() {
     assert!(matches!(result, Error::PairDiffers { line: 2, .. }), "{result}");
 }
 
+#[test]
+fn log_and_edn_agree_on_ok_with_error() {
+    for (error, is_valid) in [(":timeout", false), (":aborted", false), (":not-found", true)] {
+        let log = log(&[(":write\t1", &format!(":write\t1\t{error}"))]);
+        let edn = format!(
+            "{{:process 0 :type :invoke :f :write :value 1}}
+             {{:process 0 :type :ok :f :write :value 1 :error {error}}}"
+        );
+        for (text, format) in [(log, Format::JepsenLog), (edn, Format::JepsenEdn)] {
+            match parse(text.as_bytes(), format) {
+                Ok(_) => assert!(is_valid, "{text}"),
+                Err(cause) => assert!(!is_valid && cause.to_string().contains("agrees"), "{cause}"),
+            }
+        }
+    }
+}
+
 // In Knossos, a nil read means that the result is unknown. Here that applies only on request, or to
 // models for which nil is not a valid result.
 #[test]

@@ -14,6 +14,7 @@ use super::{
     edn, fields,
     item::{Item, TransactionEvent},
     node::{Node, Tree},
+    outcome,
 };
 use crate::{Error, Event, EventKind, Function};
 
@@ -167,6 +168,9 @@ fn event(cursor: &mut Cursor<'_>, head: Head<'_>, context: &mut Context) -> Resu
         parsed => parsed?,
     };
     let error = error_column(cursor);
+    if let (EventKind::Ok, Some(error)) = (kind, &error) {
+        outcome::confirm_ok(cursor, error)?;
+    }
 
     let value_node = parsed.as_ref();
     let is_database = function == Function::Txn && !value_node.is_some_and(Node::has_messages);

@@ -28,6 +28,8 @@ use crate::{
     history::{can_be_rejected, has_result},
 };
 
+const AGREEMENT: &str = "an outcome that agrees with the type";
+
 /// The conventions that the whole operations of a file have shown so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Conventions {
@@ -318,12 +320,20 @@ fn confirm(
             (EventKind::Ok, Claim::Error, _) if statement.role == Role::Error => {}
             (EventKind::Ok, Claim::Negative | Claim::Fail | Claim::Info | Claim::Error, _)
             | (EventKind::Fail, Claim::Ok, Class::Update) => {
-                return Err(statement.error(cursor, "an outcome that agrees with the type"));
+                return Err(statement.error(cursor, AGREEMENT));
             }
             _ => {}
         }
     }
     Ok(())
+}
+
+/// Rejects an `ok` whose error contradicts it, for a format without other fields.
+pub(super) fn confirm_ok(cursor: &Cursor<'_>, error: &Node<'_>) -> Result<(), Error> {
+    match Role::Error.claim(error) {
+        Claim::Fail | Claim::Info => Err(cursor.field_error("error", error.offset, AGREEMENT)),
+        _ => Ok(()),
+    }
 }
 
 fn has_empty_value(fields: &Fields<'_>) -> bool {

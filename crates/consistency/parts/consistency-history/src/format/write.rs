@@ -15,7 +15,8 @@ use crate::{
 ///
 /// The format cannot express a `txn` that is invoked without a `send` or a `poll`: that line denotes a
 /// database transaction, so `parse` rejects it. If only the completion lacks them, `parse` ignores
-/// its key, value and error, and rejects an `ok` whose value is neither nil nor an empty list.
+/// its key, value and error, and rejects an `ok` whose value is neither nil nor an empty list. It also
+/// rejects an `ok` whose error contradicts it, such as a timeout.
 ///
 /// ```
 /// use consistency::history::{ProcessId, Recorder, write_json_lines};
