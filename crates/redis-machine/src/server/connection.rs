@@ -13,7 +13,8 @@
 //! a client that does not read costs bounded memory and does not delay other clients.
 //!
 //! The commands before the end of the input are executed, even if nobody receives their replies.
-//! Those of a connection that was reset are not.
+//! Those of a connection that was reset are not. This relies on the errors of Linux: on Windows, any
+//! failed write ends the connection, and a request that waits for the node does not notice a reset.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;

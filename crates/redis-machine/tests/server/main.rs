@@ -12,6 +12,8 @@ use transport::NodeId;
 
 mod cluster;
 mod connections;
+#[cfg(target_os = "linux")]
+mod departures;
 mod limits;
 mod new_cluster;
 mod operation;

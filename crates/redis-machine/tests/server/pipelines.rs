@@ -1,13 +1,11 @@
-//! Pipelines and commands that are long, or whose client has left.
+//! Pipelines and commands that are long.
 
 use std::io::{Read, Write};
 use std::net::Shutdown;
-use std::time::{Duration, Instant};
 
 use testkit::resp::encode;
 
-use super::cluster::start_lazily;
-use super::{TestServer, WAIT_MAX, eventually, serve};
+use super::{WAIT_MAX, serve};
 
 const TOO_LARGE: &str = "-ERR the command or transaction is too large for one log entry, and it was \
     not executed. A command has at most 8454144 bytes, and a value 8388608\r\n";
@@ -59,35 +57,4 @@ fn command_of_the_documented_size_succeeds() {
     assert_eq!(set(65_501).len(), 8_454_144);
     assert_eq!(node.collect_replies(&set(65_501)), "+OK\r\n");
     assert_eq!(node.collect_replies(&set(65_502)), TOO_LARGE);
-}
-
-#[test]
-fn commands_before_end_of_input_are_executed() {
-    let node = serve(None, 10);
-    node.wait_for_upgrade();
-    let mut client = node.connect();
-    // Each `PING` ends a request, so most commands follow a write to the closed socket.
-    client.write_all(&b"INCR n\r\nPING\r\n".repeat(30)).unwrap();
-    client.shutdown(Shutdown::Write).unwrap();
-    drop(client);
-    eventually("all commands", || node.query(&mut node.connect(), "GET n") == "30");
-}
-
-#[test]
-fn reset_drops_waiting_request() {
-    let mut starts = start_lazily(|_, members| members);
-    let first = starts.next().unwrap();
-    let mut observer = first.connect();
-    let mut client = first.connect();
-    client.write_all(b"PING\r\nINCR n\r\n").unwrap();
-    // Closing a socket with unread data resets the connection.
-    client.peek(&mut [0]).unwrap();
-    drop(client);
-    let reset_at = Instant::now();
-    eventually("the reset", || first.query(&mut observer, "CLIENT LIST").lines().count() == 1);
-    assert!(reset_at.elapsed() < Duration::from_secs(3), "the request has timed out instead");
-
-    let others: Vec<TestServer> = starts.collect();
-    others.iter().chain([&first]).for_each(TestServer::wait_for_upgrade);
-    assert_eq!(first.query(&mut observer, "INCR n"), ":1\r\n");
 }
