@@ -29,6 +29,14 @@ fn events_are_emitted_once_complete() {
 }
 
 #[test]
+fn incomplete_line_names_no_client() {
+    // Cut after `:write`, this remark would be an operation of the client `admin`.
+    let log = ":admin\t:info\t:write-config\tnil\n0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n";
+    let whole = parse_recorded(log.as_bytes(), Format::JepsenLog).expect("well formed");
+    assert_eq!(parse_in_chunks(log.as_bytes(), Format::JepsenLog, &[0]), render(Ok(whole)));
+}
+
+#[test]
 fn callback_error_stops_reader() {
     let mut reader = Reader::new(Format::JsonLines);
     let stop = Error::NotTransaction { line: 7 };

@@ -106,6 +106,12 @@ impl<'a> Cursor<'a> {
         self.hit_end.get()
     }
 
+    /// Whether the current element will be parsed again with more input. Its beginning must then
+    /// leave no trace, such as the name of a client.
+    pub(super) const fn will_retry(&self) -> bool {
+        self.is_chunk && self.hit_end.get()
+    }
+
     #[inline]
     pub(super) fn is_at_end(&self) -> bool {
         self.peek().is_none()
@@ -252,7 +258,7 @@ impl<'a> Cursor<'a> {
 
         // This error is discarded and the parse retried with more input, so skip computing its
         // location.
-        if self.is_chunk && self.hit_end.get() {
+        if self.will_retry() {
             return error(self.location, expected, found);
         }
         error(self.location.after(before), expected, found)

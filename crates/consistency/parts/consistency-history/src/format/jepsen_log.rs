@@ -104,6 +104,9 @@ pub(super) fn line(
 ) -> Result<Item, Error> {
     cursor.mark_final();
     let text = cursor.rest_of_line();
+    if cursor.will_retry() {
+        return Ok(Item::Nothing);
+    }
     if text.is_empty() && cursor.is_at_end() {
         return match &progress.beginning {
             Some(beginning) if !progress.has_events => {
