@@ -37,6 +37,21 @@ fn incomplete_line_names_no_client() {
 }
 
 #[test]
+fn seconds_may_begin_at_zero() {
+    for times in [["0", "0.5", "1", "2"], ["0", "1", "2.5", "3"]] {
+        let line = |(kind, time)| {
+            format!(
+                "{{\"process\":0,\"type\":\"{kind}\",\"f\":\"write\",\"value\":1,\"time\":{time}}}\n"
+            )
+        };
+        let text: String = ["invoke", "ok"].repeat(2).into_iter().zip(times).map(line).collect();
+        let history = parse(text.as_bytes(), Format::JsonLines).expect("well formed");
+        let found: Vec<_> = history.iter().map(|event| event.time_ns).collect();
+        assert_eq!(found, times.map(|time| Some((time.parse::<f64>().unwrap() * 1e9) as u64)));
+    }
+}
+
+#[test]
 fn callback_error_stops_reader() {
     let mut reader = Reader::new(Format::JsonLines);
     let stop = Error::NotTransaction { line: 7 };

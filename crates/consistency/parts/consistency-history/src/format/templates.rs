@@ -121,6 +121,10 @@ impl Templates {
             if !index_increases || end.saturating_sub(start) > ELEMENT_BYTES_MAX {
                 break;
             }
+            // Only the general parser determines the unit of time, and converts seconds.
+            if context.is_in_seconds != Some(false) && event.time_ns > Some(0) {
+                break;
+            }
 
             *last_index = event.index.or(*last_index);
             sink.take_simple(&event, context)?;
