@@ -52,7 +52,6 @@ fn forecast_matches_measurement_for_three_nodes() {
 }
 
 #[test]
-#[ignore = "slow: 4,096 link states"]
 fn forecast_matches_measurement_for_four_nodes() {
     assert_eq!(check_against_forecast(4, 2, 3), 4_096 * 8);
 }

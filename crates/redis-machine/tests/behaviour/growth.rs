@@ -98,7 +98,6 @@ fn stream_command_beyond_bound_has_no_effect() {
 }
 
 #[test]
-#[ignore = "slow: formats 80 MB of digits"]
 fn float_increments_count_towards_bound() {
     // Each result has 4,001 digits.
     let keys: Vec<String> = (0..10_000).map(|key| key.to_string()).collect();

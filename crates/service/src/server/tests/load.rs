@@ -134,8 +134,10 @@ fn leader_changes_under_overload() {
 
 #[test]
 fn slower_follower_ends_no_write_as_unknown() {
-    let row = Row { hardware: Hardware::lan(3, 100), bytes: 100_000, entry: Entry::Leader };
-    assert_eq!(row.outpace_follower::<Counters>(10, 200), Ok(()));
+    for slow_rate in [10, 50] {
+        let row = Row { hardware: Hardware::lan(3, 100), bytes: 100_000, entry: Entry::Leader };
+        assert_eq!(row.outpace_follower::<Counters>(slow_rate, 200), Ok(()), "{slow_rate} Mbit/s");
+    }
 }
 
 #[test]

@@ -72,7 +72,6 @@ mod tests {
     }
 
     #[test]
-    #[ignore = "slow: runs Raft through long partitions in 64 link states"]
     fn raft_responds_only_if_some_node_has_quorum() {
         check_forecasts(&any(RaftSubject::new(3).expect("a subject")), false);
     }

@@ -216,21 +216,9 @@ fn pacelc_classes_match_literature() {
 }
 
 #[test]
-fn sample_of_partition_matrix_matches_state_machines() {
-    check_partition_matrix(11);
-}
-
-#[test]
-#[ignore = "slow: 12 protocols in 64 link states"]
 fn partition_matrix_matches_state_machines() {
-    check_partition_matrix(1);
-}
-
-/// Checks each protocol in one of every `step` link states. The protocols take turns.
-fn check_partition_matrix(step: usize) {
-    for (index, (protocol, _)) in machines().into_iter().enumerate() {
-        let shapes = link_states(3).expect("three nodes").skip(index % step);
-        let shapes: Vec<Shape> = shapes.step_by(step).collect();
+    let shapes: Vec<Shape> = link_states(3).expect("three nodes").collect();
+    for (protocol, _) in machines() {
         let evidence = gather_evidence(&protocol, &shapes);
         for shape in &shapes {
             for row in rows(&protocol, shape).expect("three nodes") {

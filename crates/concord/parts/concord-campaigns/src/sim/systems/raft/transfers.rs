@@ -125,7 +125,6 @@ mod tests {
     use crate::sim::{Faults, Protocol, Scenario};
 
     #[test]
-    #[ignore = "slow: a campaign of 300 seeds"]
     fn snapshot_transfers_survive_crashes_and_elections() {
         let mut situations = Situations::default();
         for seed in 0..300 {
