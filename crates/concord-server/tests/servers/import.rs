@@ -405,7 +405,9 @@ fn cluster_serves_only_after_last_primary() {
     assert_all_copied(&mut pair);
 
     // Only a cluster that does not serve yet needs the list of primaries.
+    pair.source.run("SET later 2");
     pair.import_from(&denied, &["--replace"]).expect(0, &["the other primaries"]);
+    assert_all_copied(&mut pair);
     pair.target.run("FLUSHALL");
     pair.import_from(&denied, &["--replace"]).expect(2, &["+cluster|nodes"]);
     pair.import_from(&first, &["--replace"]).expect(0, &["1 of 2"]);
