@@ -102,6 +102,11 @@ impl Entry {
         Self { source, key, value: Value::Text(text), deadline: None, revision }
     }
 
+    /// Creates a string entry that owns its value.
+    pub(super) fn changed(command: &Bytes, key: &[u8], text: Vec<u8>) -> Self {
+        Self { value: Value::Changed(Arc::new(text)), ..Self::text(command, key, &[]) }
+    }
+
     pub(super) fn elements(command: &Bytes, key: &[u8], elements: Elements) -> Self {
         Self { value: Value::Elements(elements), ..Self::text(command, key, &[]) }
     }
@@ -225,10 +230,11 @@ impl Entry {
         }
     }
 
-    /// The same value under another key.
-    pub(super) fn renamed(self, command: &Bytes, key: &[u8]) -> Self {
+    /// The same value under another key. With `shares`, a [`Value::Changed`] is not copied.
+    pub(super) fn renamed(self, command: &Bytes, key: &[u8], shares: bool) -> Self {
         let (deadline, revision) = (self.deadline, self.revision());
-        let mut new = match self.as_text() {
+        let is_shared = shares && matches!(self.value, Value::Changed(_));
+        let mut new = match self.as_text().filter(|_| !is_shared) {
             Some(text) => Self::text(command, key, text),
             None => Self { value: self.value, ..Self::text(command, key, &[]) },
         };
@@ -371,7 +377,8 @@ mod tests {
         }
         bucket.get_mut(&[0, 7]).unwrap().set_revision(u64::MAX);
         assert_eq!(bucket.get(&[0, 7]).unwrap().revision(), REVISION_MAX);
-        let renamed = bucket.remove(&[0, 7]).unwrap().renamed(&Bytes::default(), b"a long name");
+        let renamed =
+            bucket.remove(&[0, 7]).unwrap().renamed(&Bytes::default(), b"a long name", true);
         bucket.insert(renamed);
         assert_eq!(bucket.get(b"a long name").unwrap().revision(), REVISION_MAX);
         assert_eq!(bucket.iter().count(), 200);

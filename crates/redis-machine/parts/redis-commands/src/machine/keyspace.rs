@@ -38,6 +38,10 @@ pub(super) use deadlines::{Deadline, WALL, wall_deadline};
 pub(super) use memory::Evictor;
 use undo::Undo;
 
+/// A new string of this length keeps the buffer in which it was built. A shorter one takes less
+/// memory beside its key.
+const OWNED_BYTES_MIN: usize = 4_096;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Keyspace {
     buckets: KeyTable,
@@ -340,8 +344,18 @@ impl Keyspace {
         }
         let mut text = Vec::new();
         let result = change(&mut text)?;
-        self.put_text(key, &text, None);
+        if text.len() >= OWNED_BYTES_MIN && self.shares_strings() {
+            self.put(key, Entry::changed(&self.command, key, text), None);
+        } else {
+            self.put_text(key, &text, None);
+        }
         Ok(result)
+    }
+
+    /// Whether a string may stay a [`Value::Changed`] under a new key. In earlier cluster versions,
+    /// that would change the cost of a script.
+    const fn shares_strings(&self) -> bool {
+        self.version.has_exact_rollback()
     }
 
     /// Modifies a collection in place. An absent key starts empty, and an empty result is removed.
@@ -435,7 +449,7 @@ impl Keyspace {
     pub(super) fn rename(&mut self, source: &[u8], target: &[u8]) {
         if let Some(entry) = self.remove(source) {
             let deadline = entry.deadline();
-            self.put(target, entry.renamed(&self.command, target), deadline);
+            self.put(target, entry.renamed(&self.command, target, self.shares_strings()), deadline);
         }
     }
 
@@ -443,7 +457,7 @@ impl Keyspace {
     pub(super) fn copy(&mut self, source: &[u8], target: &[u8]) {
         if let Some(entry) = self.get(source) {
             let (deadline, copy) = (entry.deadline(), entry.clone());
-            self.put(target, copy.renamed(&self.command, target), deadline);
+            self.put(target, copy.renamed(&self.command, target, self.shares_strings()), deadline);
         }
     }
 
@@ -545,4 +559,41 @@ impl Keyspace {
 fn bucket(key: &[u8]) -> usize {
     let hash = super::hash(key);
     (hash ^ (hash >> 32)) as usize % BUCKETS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A keyspace in which "b" is a copy of "a", a long string that was built in place.
+    fn with_copy(version: ClusterVersion) -> Keyspace {
+        let mut keys = Keyspace::default();
+        keys.set_version(version);
+        let fill = |text: &mut Vec<u8>| {
+            text.resize(OWNED_BYTES_MIN, 7);
+            Ok(())
+        };
+        keys.change_text(b"a", fill).unwrap();
+        keys.copy(b"a", b"b");
+        keys
+    }
+
+    #[test]
+    fn copy_shares_long_string_until_it_changes() {
+        let mut keys = with_copy(ClusterVersion::new(5));
+        let [a, b] = [b"a", b"b"].map(|key| keys.text(key).unwrap().unwrap());
+        assert!(std::ptr::eq(a, b));
+
+        keys.change_text(b"b", |text| Ok(text.pop())).unwrap();
+        let lengths = [b"a", b"b"].map(|key| keys.text(key).unwrap().unwrap().len());
+        assert_eq!(lengths, [OWNED_BYTES_MIN, OWNED_BYTES_MIN - 1]);
+    }
+
+    #[test]
+    fn old_script_is_not_charged_for_new_strings() {
+        let mut keys = with_copy(ClusterVersion::new(4));
+        keys.begin_undoable();
+        assert!(keys.remove(b"a").and(keys.remove(b"b")).is_some());
+        assert_eq!(keys.copied_bytes(), 0);
+    }
 }
