@@ -31,6 +31,8 @@ jobs:
         include:
           - name: tests
             run: cargo xtask ci --enforce-lints
+          - name: slow
+            run: cargo xtask ci --only slow-tests
           - name: docs
             run: cargo xtask ci --enforce-lints --only doctests,examples,benches,baseline,clippy-rest,docs
           - name: standalone
@@ -72,6 +74,7 @@ jobs:
       - run: cargo run --bin demo
       - run: cargo run -- sim --seeds 20
       - run: cargo xtask ci
+      - run: cargo xtask ci --only slow-tests
       - run: cargo bench
 
   # New lints are advisory here, as they are for a user.

@@ -4,7 +4,7 @@
 //!
 //! | kind | test binary | profile |
 //! |---|---|---|
-//! | ordinary | all others | unoptimized |
+//! | ordinary, including the [slow ones](super::slow_tests) | all others | unoptimized |
 //! | campaigns, exhaustive cases | `long` of a crate | optimized, with debug assertions and overflow checks |
 //! | every protocol on slow links | `links` | the same |
 //! | [real processes](super::processes) | `processes`, `servers` | unoptimized, starting the release binaries |
@@ -14,6 +14,7 @@ use std::num::NonZero;
 use std::process::Command;
 use std::{env, thread};
 
+use super::slow_tests;
 use crate::findings::{Findings, TestCounts};
 use crate::scope::Scope;
 use crate::shell::Priority;
@@ -116,7 +117,36 @@ fn ordinary(workspace: &Workspace) -> Vec<String> {
 pub(super) fn tests(workspace: &Workspace) -> Findings {
     let has_clocks = workspace.selected().any(|package| package.name == "clocks");
     let tools: &[Tool] = if has_clocks { &[KERNELS] } else { &[] };
-    let mut command = Runner::find(workspace).command(workspace, None, &ordinary(workspace));
+    let runner = Runner::find(workspace);
+    if !matches!(workspace.scope, Scope::All) {
+        return run_ordinary(workspace, &runner, &[], tools);
+    }
+
+    let mut findings = run_ordinary(workspace, &runner, &slow_tests::others(), tools);
+    let slow = slow_tests::names().count() as u64;
+    if runner.has_nextest {
+        // Nextest counts the tests that a filter rejects with the ignored ones.
+        findings.tests.ignored = findings.tests.ignored.saturating_sub(slow);
+    }
+    findings.note(format!("{slow} more in the step slow-tests"));
+    findings
+}
+
+/// Runs the ordinary tests that the step `tests` skips.
+pub(super) fn slow(workspace: &Workspace) -> Findings {
+    let mut findings = run_ordinary(workspace, &Runner::find(workspace), &slow_tests::only(), &[]);
+    findings.tests.ignored = 0;
+    findings
+}
+
+/// Runs the ordinary tests that `filter` selects. It has the syntax of a test binary's arguments.
+fn run_ordinary(
+    workspace: &Workspace,
+    runner: &Runner,
+    filter: &[&str],
+    tools: &[Tool],
+) -> Findings {
+    let mut command = runner.command(workspace, None, &ordinary(workspace));
 
     // The tests wait for timers and sockets for a third of their time, so one per core would leave
     // cores idle.
@@ -126,7 +156,11 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
             command.env(variable, threads.to_string());
         }
     }
-    run_tests(command, tools)
+
+    // A filter would fill a screen, and the command reproduces a failure without it.
+    let line = shell::line(&command);
+    command.args(runner.has_nextest.then_some("--")).args(filter);
+    shell::run(command, None).map(|run| evaluate(run, &line, tools)).into()
 }
 
 /// Runs the tests that cover the selected crate from other packages or slow binaries.
@@ -239,19 +273,20 @@ pub(super) fn run_tests(command: Command, tools: &[Tool]) -> Findings {
 
 fn run_tests_at(priority: Priority, command: Command, tools: &[Tool]) -> Findings {
     let line = shell::line(&command);
-    let evaluate = |run: shell::Run| {
-        let mut findings = Findings {
-            tests: TestCounts::parse(&run.output),
-            absent: absent_tools(&run.output).into_iter().map(str::to_owned).collect(),
-            ..Findings::default()
-        };
-        match run.checked(&line) {
-            Ok(output) => tools.iter().for_each(|tool| tool.find(&output, &mut findings)),
-            Err(failure) => findings.failures.push(failure),
-        }
-        findings
+    shell::run_at(priority, command, None).map(|run| evaluate(run, &line, tools)).into()
+}
+
+fn evaluate(run: shell::Run, line: &str, tools: &[Tool]) -> Findings {
+    let mut findings = Findings {
+        tests: TestCounts::parse(&run.output),
+        absent: absent_tools(&run.output).into_iter().map(str::to_owned).collect(),
+        ..Findings::default()
     };
-    shell::run_at(priority, command, None).map(evaluate).into()
+    match run.checked(line) {
+        Ok(output) => tools.iter().for_each(|tool| tool.find(&output, &mut findings)),
+        Err(failure) => findings.failures.push(failure),
+    }
+    findings
 }
 
 /// The distinct tools that tests reported with a line `tool absent: …`.
