@@ -122,7 +122,8 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
         return run_ordinary(workspace, &runner, &[], tools);
     }
 
-    let mut findings = run_ordinary(workspace, &runner, &slow_tests::others(), tools);
+    let filter = slow_tests::others(runner.has_nextest);
+    let mut findings = run_ordinary(workspace, &runner, &filter, tools);
     let slow = slow_tests::names().count() as u64;
     if runner.has_nextest {
         // Nextest counts the tests that a filter rejects with the ignored ones.
@@ -134,16 +135,17 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
 
 /// Runs the ordinary tests that the step `tests` skips.
 pub(super) fn slow(workspace: &Workspace) -> Findings {
-    let mut findings = run_ordinary(workspace, &Runner::find(workspace), &slow_tests::only(), &[]);
+    let runner = Runner::find(workspace);
+    let mut findings = run_ordinary(workspace, &runner, &slow_tests::only(runner.has_nextest), &[]);
     findings.tests.ignored = 0;
     findings
 }
 
-/// Runs the ordinary tests that `filter` selects. It has the syntax of a test binary's arguments.
+/// Runs the ordinary tests that `filter` selects.
 fn run_ordinary(
     workspace: &Workspace,
     runner: &Runner,
-    filter: &[&str],
+    filter: &[String],
     tools: &[Tool],
 ) -> Findings {
     let mut command = runner.command(workspace, None, &ordinary(workspace));
@@ -159,7 +161,7 @@ fn run_ordinary(
 
     // A filter would fill a screen, and the command reproduces a failure without it.
     let line = shell::line(&command);
-    command.args(runner.has_nextest.then_some("--")).args(filter);
+    command.args(filter);
     shell::run(command, None).map(|run| evaluate(run, &line, tools)).into()
 }
 

@@ -10,14 +10,26 @@ pub(super) fn names() -> impl Iterator<Item = &'static str> {
     LIST.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// Arguments for a test binary that select only these tests.
-pub(super) fn only() -> Vec<&'static str> {
-    ["--exact"].into_iter().chain(names()).collect()
+/// The test runner's last arguments that select only these tests.
+pub(super) fn only(has_nextest: bool) -> Vec<String> {
+    if has_nextest {
+        return vec![format!("--filterset={}", filterset())];
+    }
+    ["--exact"].into_iter().chain(names()).map(str::to_owned).collect()
 }
 
-/// Arguments for a test binary that select all other tests.
-pub(super) fn others() -> Vec<&'static str> {
-    ["--exact"].into_iter().chain(names().flat_map(|name| ["--skip", name])).collect()
+/// The test runner's last arguments that select all other tests.
+pub(super) fn others(has_nextest: bool) -> Vec<String> {
+    // Nextest accepts `--exact --skip NAME` too, but then skips nothing.
+    if has_nextest {
+        return vec![format!("--filterset=not ({})", filterset())];
+    }
+    let skipped = names().flat_map(|name| ["--skip", name]);
+    ["--exact"].into_iter().chain(skipped).map(str::to_owned).collect()
+}
+
+fn filterset() -> String {
+    names().map(|name| format!("test(={name})")).collect::<Vec<_>>().join(" | ")
 }
 
 #[cfg(test)]
