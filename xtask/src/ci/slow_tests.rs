@@ -45,7 +45,7 @@ mod tests {
         for file in workspace.files().unwrap().iter().filter(|file| file.ends_with(".rs")) {
             let source = read(&workspace.root.join(file)).unwrap();
             for rest in source.split("fn ").skip(1) {
-                let Some((function, _)) = rest.split_once("() ") else { continue };
+                let Some((function, _)) = rest.split_once('(') else { continue };
                 missing.retain(|name| name.rsplit("::").next() != Some(function));
             }
         }
