@@ -193,6 +193,7 @@ impl History {
         skipped: u64,
         layout: Layout,
     ) -> Result<Self, Error> {
+        let events = table.len();
         let (table, lines) = with_calls(table, lines)?;
 
         let mut clock = TimestampCheck::default();
@@ -209,6 +210,9 @@ impl History {
                 clock.tick(time_ns, line);
                 clock.track(process, kind, time_ns, line);
             }
+
+            // The places of inferred calls rest on the order of the completions, which is in doubt.
+            clock.has_contradiction |= table.len() > events;
         }
         Self::from_part(table, lines, skipped, &clock, layout)
     }
