@@ -189,8 +189,14 @@ impl Import {
         }
 
         // Only an ordinary client can see a load whose marker has been evicted.
-        let size = target.client().request(&["DBSIZE"]);
-        let is_loading = size.is_err_and(|it| it.to_string().starts_with("LOADING an import"));
+        let mut is_loading = false;
+        with_retries(&mut || match target.client().request(&["DBSIZE"]) {
+            Err(error) if retry::is_retryable(&error) => Err(error),
+            size => {
+                is_loading = size.is_err_and(|it| it.to_string().starts_with("LOADING an import"));
+                Ok(())
+            }
+        })?;
 
         load::enter_as_guest(target.client())?;
         let (mut marker, mut keys) = (String::new(), 0);

@@ -418,6 +418,13 @@ fn cluster_serves_only_after_last_primary() {
     repeat(&mut pair.source, 60, "call('SET', 'key' .. i, string.rep('x', 1e5))");
     pair.import_from(&first, &["--replace"]).expect(1, &["1 of 2"]);
     pair.import_from(&second, &["--replace"]).expect(1, &["marker has been evicted"]);
+
+    // An election does not hide that load.
+    let mut error = Some("-CLUSTERDOWN\r\n".to_owned());
+    let port = relay(pair.target_port, None, move |requests| {
+        error.take_if(|_| requests.contains("DBSIZE")).map_or(Action::Forward, Action::Reply)
+    });
+    pair.import_into(port, &denied, &["--replace"]).expect(2, &["+cluster|nodes"]);
 }
 
 #[test]
