@@ -140,10 +140,11 @@ impl Observer<Paxos<u64>> for Invariants {
         message: &Message<u64>,
         cluster: &Cluster<'_, Paxos<u64>>,
     ) -> Result<(), Violation> {
-        // Most messages come from polling, and do not justify recovering the disks.
-        if matches!(message, Message::Question { .. } | Message::Answer { .. }) {
+        // Most messages say nothing about an acceptor, and do not justify recovering the disks.
+        let (Message::Promise { .. } | Message::State { .. } | Message::Accepted { .. }) = message
+        else {
             return Ok(());
-        }
+        };
 
         if self.wiped.borrow().contains(from) {
             self.step_checks.replaced.insert(from);
@@ -158,6 +159,8 @@ impl Observer<Paxos<u64>> for Invariants {
         cluster: &Cluster<'_, Paxos<u64>>,
     ) -> Result<(), Violation> {
         self.checker.borrow_mut().forget(node);
+        // A new disk repeats the tokens of the lost one, so the cache must see it empty.
+        self.disk_checks.recovered(cluster)?;
         self.check_disks(cluster)
     }
 
