@@ -24,6 +24,7 @@ use std::collections::{LinkedList, VecDeque};
 use std::sync::LazyLock;
 
 use serde::ser::{self, Serialize, Serializer};
+use twox_hash::XxHash64;
 
 use super::digest::mix;
 use super::shape::{Shape, Survey};
@@ -34,6 +35,10 @@ pub(crate) const DIGEST_DEFINITION: u32 = 2;
 type Error = serde::de::value::Error;
 type Hashed = Result<u64, Error>;
 type Name = &'static str;
+
+/// Longer strings use XXH64, which hashes four words at once. A CRC would not do: it is the same for
+/// all values of one length that end with their own CRC.
+const MIXED_BYTES_MAX: usize = 64;
 
 const NULL: u64 = Kind::Null.seed();
 
@@ -157,6 +162,9 @@ impl Kind {
     }
 
     fn hash(self, bytes: &[u8]) -> u64 {
+        if bytes.len() > MIXED_BYTES_MAX {
+            return XxHash64::oneshot(self.seed(), bytes);
+        }
         bytes.chunks(8).fold(pair(self.seed(), bytes.len() as u64), |hash, chunk| {
             let mut word = [0; 8];
             word[..chunk.len()].copy_from_slice(chunk);

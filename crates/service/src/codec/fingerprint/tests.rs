@@ -70,6 +70,18 @@ fn different_commands_have_different_fingerprints() {
 }
 
 #[test]
+fn every_byte_of_string_counts() {
+    let mut fingerprints = BTreeSet::new();
+    for len in 1..=2 * MIXED_BYTES_MAX {
+        for index in 0..len {
+            let mut text = "a".repeat(len);
+            text.replace_range(index..=index, "b");
+            assert!(fingerprints.insert(of(&text)), "{text}");
+        }
+    }
+}
+
+#[test]
 fn hash_order_is_ignored() {
     let tags = || Command::Tag { tags: (0..50).collect() };
     let map = || (0..50).map(|it| (it, vec![tags()])).collect::<HashMap<u8, _>>();
@@ -154,6 +166,8 @@ fn fingerprint_is_stable() {
     ];
     let others = json!({ "nine bytes": [-2, 0.5, true, null] });
     assert_eq!(of(&(commands, others, transport::Bytes::from("a"))), 2_277_486_017_148_988_372);
+    assert_eq!(of(&"a".repeat(64)), 6_786_922_304_549_148_493);
+    assert_eq!(of(&"a".repeat(65)), 15_638_336_557_746_145_971);
 }
 
 /// Nodes of other releases compute this number, and logs hold it.
