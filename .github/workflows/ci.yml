@@ -87,6 +87,7 @@ jobs:
       - run: rustup toolchain install stable --no-self-update --component clippy,rustfmt && rustup default stable
       - uses: Swatinem/rust-cache@v2
       - run: cargo xtask ci
+      - run: cargo xtask ci --only slow-tests
 
   # Advisories, licences and sources. The policy is in .cargo/deny.toml.
   dependencies:
