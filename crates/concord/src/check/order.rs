@@ -107,8 +107,8 @@ fn serial_calls(recorded: &Recorded) -> Option<Vec<Call>> {
     calls.array_windows().all(|[call, next]| call.end_line < next.line).then_some(calls)
 }
 
-/// Whether only completions have timestamps, and an operation that follows another in the lines has
-/// an earlier one. The lines may then be out of order, but no other order can be checked.
+/// Whether only completions have timestamps, and these contradict the order of the lines. The lines
+/// may then be out of order, but no other order can be checked.
 pub(super) fn is_contradicted(input: &Input) -> bool {
     struct Ended {
         end_ns: u64,
@@ -119,14 +119,18 @@ pub(super) fn is_contradicted(input: &Input) -> bool {
     let mut ended: Vec<Ended> = match &input.recorded {
         _ if input.has_indexes => return false,
         Recorded::Operations(history) => return history.has_contradicted_lines(),
-        Recorded::Transactions(history) if !history.is_sorted_by_time() => (history
-            .headers()
-            .iter())
-        .filter(|it| it.call.time_ns.is_none())
-        .filter_map(|it| {
-            Some(Ended { end_ns: it.end_time_ns?, call: it.call.position, end: it.end_position })
-        })
-        .collect(),
+        Recorded::Transactions(history) if history.is_sorted_by_time() => return false,
+        Recorded::Transactions(history) if history.has_doubtful_calls() => return true,
+        Recorded::Transactions(history) => (history.headers().iter())
+            .filter(|it| it.call.time_ns.is_none())
+            .filter_map(|it| {
+                Some(Ended {
+                    end_ns: it.end_time_ns?,
+                    call: it.call.position,
+                    end: it.end_position,
+                })
+            })
+            .collect(),
         _ => return false,
     };
 

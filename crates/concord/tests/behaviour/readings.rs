@@ -195,19 +195,23 @@ fn timestamps_of_completions_alone_leave_order_of_lines() {
 
 #[test]
 fn completions_out_of_order_prove_no_violation() {
-    let completions = |third_end: u32, last_value: u32| {
-        let text = events(&format!(
-            "0 put x 1 ok 1 0 5; 1 get x null ok 1 0 6; 0 put x 2 ok 2 0 {third_end}; \
-             1 get x null ok 1 0 10; 1 get x null ok {last_value} 0 35"
-        ));
-        Vec::from_iter(text.lines().filter(|line| !line.contains("invoke"))).join("\n")
-    };
+    for format in [events, transactions] {
+        for untimed in ["", "; 0 put y 1 info 1"] {
+            let completions = |third_end: u32, last_value: u32| {
+                let text = format(&format!(
+                    "0 put x 1 ok 1 0 5; 1 get x null ok 1 0 6; 0 put x 2 ok 2 0 {third_end}; \
+                     1 get x null ok 1 0 10; 1 get x null ok {last_value} 0 35{untimed}"
+                ));
+                Vec::from_iter(text.lines().filter(|line| !line.contains("invoke"))).join("\n")
+            };
 
-    // By the timestamps, the last read may have begun before the second write ended.
-    assert_code(&completions(30, 1), "", 2);
-    assert_code(&completions(30, 1), "--order lines", 1);
-    assert_code(&completions(30, 2), "", 0);
-    assert_code(&completions(8, 1), "", 1);
+            // By the timestamps, the last read may have begun before the second write ended.
+            assert_code(&completions(30, 1), "", 2);
+            assert_code(&completions(30, 1), "--order lines", 1);
+            assert_code(&completions(30, 2), "", 0);
+            assert_code(&completions(8, 1), "", 1);
+        }
+    }
 }
 
 #[test]

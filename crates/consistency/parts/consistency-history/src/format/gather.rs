@@ -199,6 +199,7 @@ impl Assembler {
 
         let mut history = self.builder.finish();
         history.has_overlapping_lines = self.has_overlapping_lines;
+        history.has_doubtful_calls = self.has_no_calls && self.clock.has_decrease();
         history.check_key_kinds()?;
         if needs_sorting {
             history.sort_by_time();

@@ -110,6 +110,10 @@ impl TimestampCheck {
         Some(())
     }
 
+    pub(crate) const fn has_decrease(&self) -> bool {
+        self.first_decrease.is_some()
+    }
+
     /// Whether the events must be sorted.
     ///
     /// # Errors
@@ -165,7 +169,8 @@ impl History {
     }
 
     /// Whether only completions have timestamps, and an operation that follows another in the lines
-    /// has an earlier one. For a part of a file, this describes the whole file.
+    /// has an earlier one. In a file without calls, any decrease counts. For a part of a file, this
+    /// describes the whole file.
     #[doc(hidden)]
     pub const fn has_contradicted_lines(&self) -> bool {
         self.has_contradicted_lines

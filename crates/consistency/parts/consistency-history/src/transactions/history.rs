@@ -187,6 +187,7 @@ pub struct Transactions {
     lines: Lines,
     pub(super) is_sorted_by_time: bool,
     pub(crate) has_overlapping_lines: bool,
+    pub(crate) has_doubtful_calls: bool,
     /// For each key, whether the reads leave its initial value undetermined. Empty unless initial
     /// values were declared unknown.
     is_initial_ambiguous: Vec<bool>,
@@ -272,6 +273,13 @@ impl Transactions {
     #[must_use]
     pub const fn has_overlapping_lines(&self) -> bool {
         self.has_overlapping_lines
+    }
+
+    /// Whether the calls were inferred from completions whose timestamps decrease.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_doubtful_calls(&self) -> bool {
+        self.has_doubtful_calls
     }
 
     /// Whether `earlier` precedes `later` although their positions overlap: the same session called
@@ -531,6 +539,7 @@ impl Builder {
                 lines: Lines::new(),
                 is_sorted_by_time: false,
                 has_overlapping_lines: false,
+                has_doubtful_calls: false,
                 is_initial_ambiguous: Vec::new(),
                 originals: recorded::Originals::default(),
             },
